@@ -2,6 +2,7 @@
 
 use std::{
     fs,
+    net::TcpStream,
     os::unix::{fs::chown, process::CommandExt as _},
     path::{Path, PathBuf},
     process::{Child, Command, Stdio},
@@ -210,6 +211,12 @@ impl Daemon {
         server.wait().expect("the server was a child of ours");
         fs::remove_file(self.folder().join("pid")).ok();
     }
+}
+
+/// Returns whether somebody takes connections at a port of 127.0.0.1. A server opens its ports one after the other, and is ready
+/// when it listens at all of them.
+pub(crate) fn listens(port: u16) -> bool {
+    TcpStream::connect(("127.0.0.1", port)).is_ok()
 }
 
 /// Runs a command that prepares a server's folder, to its end.

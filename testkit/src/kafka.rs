@@ -5,14 +5,13 @@ mod client;
 use std::{
     fmt::Write as _,
     fs,
-    net::TcpStream,
     path::{Path, PathBuf},
     process::{Command, Stdio},
     sync::{LazyLock, Mutex, PoisonError},
 };
 
 use crate::{
-    daemon::{Daemon, Program, prepare},
+    daemon::{Daemon, Program, listens, prepare},
     free_port,
 };
 
@@ -61,6 +60,7 @@ pub struct Kafka {
     port: u16,
     sasl_port: u16,
     tls_port: u16,
+    has_tls: bool,
     /// The port that clients on its other way are told to come to, and the one on which it waits for them.
     wire: (u16, u16),
     /// Its number, from 1 on, and where the controllers of all servers of its cluster wait.
@@ -144,6 +144,7 @@ impl Kafka {
             port: free_port(),
             sasl_port: free_port(),
             tls_port: free_port(),
+            has_tls: tls.is_some(),
             wire: (free_port(), free_port()),
             member,
             client: Mutex::new(None),
@@ -300,11 +301,11 @@ controller.quorum.fetch.timeout.ms=500
             "server.properties".to_owned(),
         ]);
         // It listens once it has joined itself.
-        let port = self.port;
+        let mut ports = vec![self.port, self.sasl_port, self.wire.1];
+        ports.extend(self.has_tls.then_some(self.tls_port));
         let program = PROGRAM.find("java", []).join("java");
-        self.daemon.launch(&program, &arguments, || {
-            TcpStream::connect(("127.0.0.1", port)).is_ok()
-        });
+        self.daemon
+            .launch(&program, &arguments, || ports.iter().copied().all(listens));
     }
 }
 

@@ -15,7 +15,7 @@ use std::{
 };
 
 use crate::{
-    daemon::{Daemon, Program},
+    daemon::{Daemon, Program, listens},
     free_port,
 };
 
@@ -144,7 +144,11 @@ impl FerretDb {
     }
 
     fn launch(&mut self) {
-        let port = self.port;
+        let (port, tls_port) = (self.port, self.tls_port);
+        let has_tls = self
+            .settings
+            .iter()
+            .any(|each| each.starts_with("--listen-tls="));
         let fixed = [
             // It reports to nobody, and listens on this machine only.
             "--telemetry=disable".to_owned(),
@@ -159,7 +163,7 @@ impl FerretDb {
         let arguments: Vec<String> = fixed.into_iter().chain(self.settings.clone()).collect();
         let program = installation().join("ferretdb");
         self.daemon.launch(&program, &arguments, || {
-            TcpStream::connect(("127.0.0.1", port)).is_ok()
+            listens(port) && (!has_tls || listens(tls_port))
         });
     }
 }

@@ -3,14 +3,13 @@
 use std::{
     fs,
     io::{BufRead as _, BufReader, Write as _},
-    net::TcpStream,
     path::{Path, PathBuf},
     process::{Command, Stdio},
     sync::LazyLock,
 };
 
 use crate::{
-    daemon::{Daemon, Program, WITHIN},
+    daemon::{Daemon, Program, WITHIN, listens},
     free_port, process, wait_until,
 };
 
@@ -205,9 +204,8 @@ impl Mosquitto {
     pub fn launch(&mut self) {
         let arguments = ["-c".to_owned(), "mosquitto.conf".to_owned()];
         let port = self.port;
-        self.daemon.launch(&program("mosquitto"), &arguments, || {
-            TcpStream::connect(("127.0.0.1", port)).is_ok()
-        });
+        self.daemon
+            .launch(&program("mosquitto"), &arguments, || listens(port));
     }
 }
 

@@ -3,7 +3,6 @@
 use std::{
     fs,
     io::Write as _,
-    net::TcpStream,
     path::{Path, PathBuf},
     process::{Command, Stdio},
     sync::{
@@ -15,7 +14,7 @@ use std::{
 use tokio::sync::RwLock;
 
 use crate::{
-    daemon::{Daemon, Program},
+    daemon::{Daemon, Program, listens},
     free_port,
 };
 
@@ -196,10 +195,6 @@ impl RabbitMq {
         self.daemon
             .launch(Path::new("/usr/bin/env"), &arguments, || listens(port));
     }
-}
-
-fn listens(port: u16) -> bool {
-    TcpStream::connect(("127.0.0.1", port)).is_ok()
 }
 
 /// Returns the server's own program. The one that Debian puts into the `PATH` changes to another user.

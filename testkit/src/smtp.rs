@@ -1,11 +1,11 @@
 //! A mail server of the test's own.
 
-use std::{fs, net::TcpStream};
+use std::fs;
 
 use tempfile::TempDir;
 
 use crate::{
-    daemon::{Daemon, Program},
+    daemon::{Daemon, Program, listens},
     free_port, pypi,
 };
 
@@ -35,9 +35,7 @@ impl Smtp {
         let listen = format!("127.0.0.1:{port}");
         let handler = "aiosmtpd.handlers.Mailbox";
         let arguments = ["-n", "-l", &listen, "-c", handler, &folder].map(str::to_owned);
-        daemon.launch(&pypi::program("aiosmtpd"), &arguments, || {
-            TcpStream::connect(("127.0.0.1", port)).is_ok()
-        });
+        daemon.launch(&pypi::program("aiosmtpd"), &arguments, || listens(port));
         Self {
             _daemon: daemon,
             port,
