@@ -34,7 +34,7 @@ pub(crate) fn run(pace: &Pace, report: &mut Report) -> anyhow::Result<()> {
     let workflows = pace.pick(100, 1_000);
     let mut size = Case::new("size", "MB", "limit");
     let mut processor = Case::new("processor", "% core", "limit");
-    // One run takes many minutes, and writes the same each time.
+    // One run takes minutes, and writes the same each time.
     let dir = report.fresh_dir()?;
     let (bytes, seconds) = runtime.block_on(live(dir.path(), workflows))?;
     size.sample("limit", MOST_MB);
@@ -51,7 +51,7 @@ async fn live(dir: &Path, workflows: usize) -> anyhow::Result<(u64, f64)> {
     let mut recorder = Recorder::new("node");
     let mut sights: Vec<_> = (0..workflows).map(sight).collect();
     let end_ms = BEGUN_MS + KEPT_MS;
-    let (mut now_ms, mut coarsened_ms, mut forgotten_ms) = (BEGUN_MS, 0, 0);
+    let (mut now_ms, mut thinned_ms) = (BEGUN_MS, 0);
     let mut before = 0.0;
     while now_ms < end_ms {
         let left = end_ms - now_ms;
@@ -61,16 +61,13 @@ async fn live(dir: &Path, workflows: usize) -> anyhow::Result<(u64, f64)> {
             before = used()?;
         }
         for sight in &mut sights {
-            goes_on(sight, now_ms);
+            goes_on(sight, now_ms, step);
         }
         recorder.look(now_ms, &sights, &[], (1 << 39, 1 << 40));
         book.keep(now_ms, &recorder.news()).await?;
-        if now_ms - coarsened_ms >= 60_000 {
-            coarsened_ms = now_ms;
+        if now_ms - thinned_ms >= 60_000 {
+            thinned_ms = now_ms;
             book.coarsen().await?;
-        }
-        if now_ms - forgotten_ms >= HOUR_MS {
-            forgotten_ms = now_ms;
             book.forget(now_ms).await?;
         }
         now_ms += step;
@@ -97,12 +94,16 @@ fn sight(number: usize) -> WorkflowSight {
     }
 }
 
-/// Something has come in, and was delivered but for a few.
-fn goes_on(sight: &mut WorkflowSight, now_ms: u64) {
-    sight.taken += 500;
-    sight.latency = (sight.latency.0 + 900_000, sight.latency.1 + 500);
+/// A hundred messages have come in each second, and were delivered but for a few.
+fn goes_on(sight: &mut WorkflowSight, now_ms: u64, step_ms: u64) {
+    let messages = step_ms / 10;
+    sight.taken += messages;
+    sight.latency = (
+        sight.latency.0 + 1_800 * messages,
+        sight.latency.1 + messages,
+    );
     for sink in &mut sight.sinks {
-        sink.delivered += 500;
+        sink.delivered += messages;
         sink.waiting = now_ms / 1_000 % 17;
         sink.oldest_ms = Some(now_ms - 40);
     }

@@ -29,7 +29,8 @@ pub struct BookError {
 pub struct Book {
     path: PathBuf,
     pool: SqlitePool,
-    subjects: Mutex<HashMap<Subject, i64>>,
+    /// The number of each, and the hour that is noted as its last.
+    subjects: Mutex<HashMap<Subject, (i64, u64)>>,
     /// When the process before this one last wrote, and whether it has said that it ended.
     before: Option<(u64, bool)>,
 }
@@ -83,9 +84,11 @@ impl Book {
         let mut transaction = self.pool.begin_with("BEGIN IMMEDIATE").await?;
         let mut figures = Vec::with_capacity(news.figures.len());
         for ((subject, at_ms), values) in &news.figures {
-            let id = self.id_of(&mut transaction, subject).await?;
-            figures.push((id, at_ms / 1_000, *values));
+            let at = at_ms / 1_000;
+            let id = self.id_of(&mut transaction, subject, at).await?;
+            figures.push((at, id, *values));
         }
+        figures.sort_unstable_by_key(|(at, id, _)| (*at, *id));
         rows::add_figures(&mut transaction, &figures).await?;
         rows::put_events(&mut transaction, &news.events).await?;
         let alive = "UPDATE node SET alive_ms = ?1, stopped = 0";
@@ -94,29 +97,28 @@ impl Book {
         transaction.commit().await
     }
 
+    /// Returns the number of a subject that has figures at a time, in seconds since 1970.
     async fn id_of(
         &self,
         transaction: &mut Transaction<'_, Sqlite>,
         subject: &Subject,
+        at: u64,
     ) -> sqlx::Result<i64> {
-        const FIND: &str =
-            "SELECT id FROM subjects WHERE workflow = ?1 AND source = ?2 AND sink = ?3";
-        const MAKE: &str =
-            "INSERT INTO subjects (workflow, source, sink) VALUES (?1, ?2, ?3) RETURNING id";
+        const SQL: &str = "INSERT INTO subjects (workflow, source, sink, last_hour) VALUES (?1, ?2, ?3, ?4) \
+                           ON CONFLICT DO UPDATE SET last_hour = MAX(last_hour, ?4) RETURNING id";
+        let hour = at - at % Grain::Hour.seconds();
         let mut known = self.subjects.lock().await;
-        if let Some(id) = known.get(subject) {
+        if let Some((id, _)) = known.get(subject).filter(|(_, noted)| *noted >= hour) {
             return Ok(*id);
         }
-        let ask = |sql: &'static str| {
-            let query = sqlx::query_scalar::<_, i64>(sql).bind(&subject.workflow);
-            query.bind(&subject.source).bind(&subject.sink)
-        };
-        let found = ask(FIND).fetch_optional(&mut **transaction).await?;
-        let id = match found {
-            Some(id) => id,
-            None => ask(MAKE).fetch_one(&mut **transaction).await?,
-        };
-        known.insert(subject.clone(), id);
+        let id = sqlx::query_scalar(SQL)
+            .bind(&subject.workflow)
+            .bind(&subject.source)
+            .bind(&subject.sink)
+            .bind(hour.cast_signed())
+            .fetch_one(&mut **transaction)
+            .await?;
+        known.insert(subject.clone(), (id, hour));
         Ok(id)
     }
 
@@ -147,23 +149,27 @@ impl Book {
 
     /// Lets go of what is too old.
     pub async fn forget(&self, now_ms: u64) -> Result<(), BookError> {
-        self.told(self.forget_all(now_ms).await)?;
-        self.subjects.lock().await.clear();
-        Ok(())
+        self.told(self.forget_all(now_ms).await)
     }
 
     async fn forget_all(&self, now_ms: u64) -> sqlx::Result<()> {
         let subjects: i64 = sqlx::query_scalar("SELECT COUNT(*) FROM subjects")
             .fetch_one(&self.pool)
             .await?;
+        let first_of = |grain: Grain| {
+            (now_ms / 1_000).saturating_sub(grain.kept_among(subjects.cast_unsigned()))
+        };
         for grain in Grain::ALL {
-            let kept = grain.kept_among(subjects.cast_unsigned());
-            let first = (now_ms / 1_000).saturating_sub(kept).cast_signed();
-            rows::forget(&self.pool, grain, first).await?;
+            rows::forget(&self.pool, grain, first_of(grain).cast_signed()).await?;
         }
-        let gone = "DELETE FROM subjects WHERE NOT EXISTS \
-                    (SELECT 1 FROM figures WHERE subject = subjects.id AND grain IN (0, 1, 2, 3))";
-        sqlx::query(gone).execute(&self.pool).await?;
+        // Hours are kept longest: a subject whose last one is gone has no figures.
+        let first_hour = first_of(Grain::Hour);
+        let mut known = self.subjects.lock().await;
+        known.retain(|_, (_, hour)| *hour >= first_hour);
+        drop(known);
+        let gone = sqlx::query("DELETE FROM subjects WHERE last_hour < ?1");
+        let gone = gone.bind(first_hour.cast_signed());
+        gone.execute(&self.pool).await?;
         let old = "DELETE FROM events WHERE at_ms < ?1 OR at_ms < \
                    (SELECT at_ms FROM events ORDER BY at_ms DESC LIMIT 1 OFFSET ?2)";
         let old = sqlx::query(old).bind(now_ms.saturating_sub(KEPT_MS).cast_signed());

@@ -14,14 +14,14 @@ const TOGETHER: &str = "SUM(taken) AS taken, SUM(delivered) AS delivered, MAX(wa
     SUM(latency_us * delivered) / MAX(SUM(delivered), 1) AS latency_us, \
     COALESCE(MIN(NULLIF(free_bytes, 0)), 0) AS free_bytes, MAX(total_bytes) AS total_bytes";
 
-/// Adds to the finest figures.
+/// Adds to the finest figures: each by the beginning of its step, in seconds since 1970, and the number of its subject.
 pub(super) async fn add_figures(
     transaction: &mut Transaction<'_, Sqlite>,
-    figures: &[(i64, u64, Figures)],
+    figures: &[(u64, i64, Figures)],
 ) -> sqlx::Result<()> {
     for some in figures.chunks(ROWS) {
         let mut insert = QueryBuilder::<Sqlite>::new("INSERT INTO figures ");
-        insert.push_values(some, |mut row, (subject, at, figures)| {
+        insert.push_values(some, |mut row, (at, subject, figures)| {
             let Figures {
                 taken,
                 delivered,
@@ -34,9 +34,9 @@ pub(super) async fn add_figures(
                 total_bytes,
             } = figures;
             row.push_bind(Grain::TenSeconds.number())
+                .push_bind(at.cast_signed())
                 .push_bind(*subject);
             for value in [
-                at,
                 taken,
                 delivered,
                 waiting,
@@ -52,7 +52,7 @@ pub(super) async fn add_figures(
         });
         // Every right side sees the row as it was.
         insert.push(
-            " ON CONFLICT (grain, subject, at) DO UPDATE SET taken = taken + excluded.taken, \
+            " ON CONFLICT (grain, at, subject) DO UPDATE SET taken = taken + excluded.taken, \
              delivered = delivered + excluded.delivered, waiting = MAX(waiting, excluded.waiting), \
              lag_ms = MAX(lag_ms, excluded.lag_ms), errors = errors + excluded.errors, \
              dead_letters = dead_letters + excluded.dead_letters, \
@@ -90,17 +90,14 @@ pub(super) async fn put_events(
 
 /// Makes coarse figures of fine ones, from the last coarse step on.
 pub(super) async fn coarsen(pool: &SqlitePool, fine: Grain, coarse: Grain) -> sqlx::Result<()> {
-    const LAST: &str = "SELECT COALESCE(MAX(at), 0) FROM figures WHERE grain = ?1 \
-                        AND subject = (SELECT id FROM subjects WHERE workflow = '')";
+    const LAST: &str = "SELECT COALESCE(MAX(at), 0) FROM figures WHERE grain = ?1";
     let last: i64 = sqlx::query_scalar(LAST)
         .bind(coarse.number())
         .fetch_one(pool)
         .await?;
-    // By subject, so that only the rows of the time are read.
     let sql = format!(
-        "INSERT OR REPLACE INTO figures SELECT ?2, subject, at / ?3 * ?3, {TOGETHER} \
-         FROM subjects CROSS JOIN figures ON grain = ?1 AND subject = subjects.id AND at >= ?4 \
-         GROUP BY subject, at / ?3"
+        "INSERT OR REPLACE INTO figures SELECT ?2, at / ?3 * ?3, subject, {TOGETHER} \
+         FROM figures WHERE grain = ?1 AND at >= ?4 GROUP BY at / ?3, subject"
     );
     sqlx::query(AssertSqlSafe(sql))
         .bind(fine.number())
@@ -114,8 +111,7 @@ pub(super) async fn coarsen(pool: &SqlitePool, fine: Grain, coarse: Grain) -> sq
 
 /// Removes figures from before a time, in seconds since 1970.
 pub(super) async fn forget(pool: &SqlitePool, grain: Grain, first: i64) -> sqlx::Result<()> {
-    const SQL: &str = "DELETE FROM figures WHERE grain = ?1 \
-                       AND subject IN (SELECT id FROM subjects) AND at < ?2";
+    const SQL: &str = "DELETE FROM figures WHERE grain = ?1 AND at < ?2";
     let forget = sqlx::query(SQL).bind(grain.number()).bind(first);
     forget.execute(pool).await.map(drop)
 }
@@ -135,10 +131,13 @@ pub(super) async fn figures(
     };
     // What waits in several workflows waits together.
     let together = TOGETHER.replace("MAX(waiting)", "SUM(waiting)");
+    // Each row is looked up by its key, so that those of other subjects are not read.
     let sql = format!(
-        "SELECT sink, at, {together} FROM subjects CROSS JOIN figures \
-         ON grain = ?1 AND subject = subjects.id AND at >= ?2 AND at < ?3 WHERE {which} \
-         GROUP BY sink, at"
+        "WITH RECURSIVE steps (step) AS \
+         (SELECT ?2 WHERE ?2 < ?3 UNION ALL SELECT step + ?5 FROM steps WHERE step + ?5 < ?3), \
+         meant AS MATERIALIZED (SELECT id, sink FROM subjects WHERE {which}) \
+         SELECT sink, at, {together} FROM steps CROSS JOIN meant CROSS JOIN figures \
+         ON grain = ?1 AND at = step AND subject = meant.id GROUP BY sink, at"
     );
     let from = course.from_ms / 1_000;
     let until = from + course.steps() as u64 * grain.seconds();
@@ -147,6 +146,7 @@ pub(super) async fn figures(
         .bind(from.cast_signed())
         .bind(until.cast_signed())
         .bind(id)
+        .bind(grain.seconds().cast_signed())
         .fetch_all(pool)
         .await?;
     let read = rows.iter().map(|row| {

@@ -5,13 +5,15 @@ CREATE TABLE subjects (
     workflow TEXT NOT NULL,        -- empty for everything that the node runs
     source TEXT NOT NULL,          -- empty in figures of a sink
     sink TEXT NOT NULL,            -- empty in figures of a whole workflow
+    last_hour INTEGER NOT NULL,    -- when the hour of its latest figures began, in seconds since 1970
     UNIQUE (workflow, source, sink)
 ) STRICT;
 
+-- By time: what is written together lies together, and so does what is let go.
 CREATE TABLE figures (
     grain INTEGER NOT NULL,        -- 0: ten seconds, 1: a minute, 2: ten minutes, 3: an hour
-    subject INTEGER NOT NULL,
     at INTEGER NOT NULL,           -- when the step began, in seconds since 1970
+    subject INTEGER NOT NULL,
     taken INTEGER NOT NULL,        -- messages that came in
     delivered INTEGER NOT NULL,    -- messages that sinks have confirmed
     waiting INTEGER NOT NULL,      -- most that waited for a sink
@@ -21,7 +23,7 @@ CREATE TABLE figures (
     latency_us INTEGER NOT NULL,   -- mean time from intake to the sink's confirmation
     free_bytes INTEGER NOT NULL,   -- least room on the node's disk
     total_bytes INTEGER NOT NULL,  -- size of that disk
-    PRIMARY KEY (grain, subject, at)
+    PRIMARY KEY (grain, at, subject)
 ) STRICT, WITHOUT ROWID;
 
 CREATE TABLE events (

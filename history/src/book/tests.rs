@@ -123,3 +123,41 @@ async fn a_damaged_history_is_set_aside_and_a_newer_one_left_alone() {
     let refused = Book::open(&path).await.unwrap_err().to_string();
     assert!(refused.contains("format 9"), "{refused}");
 }
+
+#[tokio::test]
+async fn i9_a_workflow_is_known_as_long_as_it_has_figures_and_lends_them_to_no_other() {
+    let (_directory, path) = place();
+    let book = Book::open(&path).await.unwrap();
+    let taken = async |workflow: &str, until_ms| {
+        let scope = Scope::Workflow(workflow.to_owned());
+        let course = book.course(&scope, (100 * DAY_MS, until_ms), Grain::Hour);
+        let course = course.await.unwrap();
+        course.whole.taken.iter().flatten().sum::<u64>()
+    };
+    let subjects = async || -> i64 {
+        let count = sqlx::query_scalar("SELECT COUNT(*) FROM subjects");
+        count.fetch_one(&book.pool).await.unwrap()
+    };
+    for (day, taken) in [(100, 3), (110, 4)] {
+        let at_ms = day * DAY_MS;
+        book.keep(at_ms, &step(at_ms, taken)).await.unwrap();
+        book.coarsen().await.unwrap();
+    }
+    book.forget(135 * DAY_MS).await.unwrap();
+    assert_eq!((taken("w", 135 * DAY_MS).await, subjects().await), (4, 3));
+
+    let now_ms = 141 * DAY_MS;
+    book.forget(now_ms).await.unwrap();
+    assert_eq!(subjects().await, 0);
+    let mut other = step(now_ms, 9);
+    let figures = other.figures[&(subject("w", ""), now_ms)];
+    other.figures = [((subject("x", ""), now_ms), figures)].into();
+    book.keep(now_ms, &other).await.unwrap();
+    book.keep(now_ms, &step(now_ms, 5)).await.unwrap();
+    book.coarsen().await.unwrap();
+    let until_ms = now_ms + DAY_MS;
+    assert_eq!(
+        (taken("x", until_ms).await, taken("w", until_ms).await),
+        (9, 5)
+    );
+}

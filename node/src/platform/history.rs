@@ -29,9 +29,8 @@ const LOOK_EVERY: Duration = Duration::from_secs(5);
 const EXACTLY: Duration = Duration::from_secs(1);
 const FEW: usize = 100;
 
-/// Between two times at which old figures are made coarser, and at which the oldest are let go.
-const COARSEN_EVERY: Duration = Duration::from_mins(1);
-const FORGET_EVERY: Duration = Duration::from_hours(1);
+/// Between two times at which old figures are made coarser and the oldest are let go.
+const THIN_EVERY: Duration = Duration::from_mins(1);
 
 /// The file in the data directory.
 const FILE: &str = "history.db";
@@ -104,7 +103,7 @@ impl Keeper {
             fails: false,
         };
         looks.begin(book);
-        let (mut looked, mut coarsened, mut forgotten) = (None, None, None);
+        let (mut looked, mut thinned) = (None, None);
         loop {
             let is_over = stop.is_cancelled();
             let is_due = |last: Option<Instant>, every| last.is_none_or(|at| at.elapsed() >= every);
@@ -119,12 +118,9 @@ impl Keeper {
             if is_over {
                 break;
             }
-            if is_due(coarsened, COARSEN_EVERY) {
-                coarsened = Some(Instant::now());
+            if is_due(thinned, THIN_EVERY) {
+                thinned = Some(Instant::now());
                 looks.told(book.coarsen().await);
-            }
-            if is_due(forgotten, FORGET_EVERY) {
-                forgotten = Some(Instant::now());
                 looks.told(book.forget(looks.core.store().now_ms()).await);
             }
             stop.run_until_cancelled(sleep(EXACTLY)).await;
