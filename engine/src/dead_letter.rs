@@ -19,6 +19,7 @@ use std::{
     sync::{Arc, OnceLock},
 };
 
+use bytes::Bytes;
 use hermod_sdk::{Message, Text};
 use hermod_wal::{Batch, Log, ReadLimit, Seq, StreamId, Visibility};
 use serde::Serialize;
@@ -27,6 +28,7 @@ use crate::{
     envelope::ReplayOf,
     keys,
     log::{DataLog, LogError},
+    wire::WireError,
 };
 pub(crate) use document::{Document, Named, Standing, prefix};
 pub use error::DeadLetterError;
@@ -197,8 +199,18 @@ impl DeadLetters {
 
     /// Returns how many are open.
     pub fn count(&self) -> u64 {
+        self.count_between(0, u64::MAX)
+    }
+
+    /// Returns how many are open from one number to before another.
+    pub fn count_between(&self, from: u64, until: u64) -> u64 {
         let (first, next) = self.bounds();
-        marks::count_open(self.log.log(), &self.workflow, first, next)
+        marks::count_open(
+            self.log.log(),
+            &self.workflow,
+            first.max(from),
+            next.min(until),
+        )
     }
 
     /// Returns up to `limit` dead letters from number `from` on, closed ones included.
@@ -206,6 +218,27 @@ impl DeadLetters {
     /// # Errors
     /// [`DeadLetterError::Damaged`] names a record that cannot be read; go on behind it.
     pub fn list(&self, from: u64, limit: usize) -> Result<Vec<DeadLetter>, DeadLetterError> {
+        self.read(from, limit, record::decode)
+    }
+
+    /// Like [`list`](Self::list), but each message is empty: for those who ask only where and why many have failed.
+    ///
+    /// # Errors
+    /// [`DeadLetterError::Damaged`] names a record that cannot be read; go on behind it.
+    pub fn list_failures(
+        &self,
+        from: u64,
+        limit: usize,
+    ) -> Result<Vec<DeadLetter>, DeadLetterError> {
+        self.read(from, limit, record::decode_failure)
+    }
+
+    fn read(
+        &self,
+        from: u64,
+        limit: usize,
+        decode: fn(&Bytes) -> Result<Entry, WireError>,
+    ) -> Result<Vec<DeadLetter>, DeadLetterError> {
         let from = from.max(self.bounds().0);
         let limit = ReadLimit {
             records: limit,
@@ -220,7 +253,7 @@ impl DeadLetters {
         let mut fates = marks::Fates::of(self.log.log(), &self.workflow);
         for found in records {
             let seq = found.seq.0;
-            let entry = record::decode(&found.payload).map_err(|error| damaged(seq, &error))?;
+            let entry = decode(&found.payload).map_err(|error| damaged(seq, &error))?;
             letters.push(entry.into_letter(seq, fates.fate(seq)));
         }
         Ok(letters)

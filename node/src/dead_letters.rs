@@ -3,6 +3,7 @@
 
 mod answer;
 mod cause;
+mod census;
 mod disk;
 mod filter;
 mod group;

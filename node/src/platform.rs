@@ -59,6 +59,7 @@ use crate::{
     control::Control,
     data_dir::DataDir,
     data_log,
+    dead_letters::Disk,
     failure::{Exit, Failure},
     journal,
     node::{self, Closing, SERVER_TIMEOUT, ServerView, Site, WorkerMetrics, announce, log_metrics},
@@ -143,8 +144,10 @@ async fn run(
         &guid,
         metrics.registry(),
     );
+    let engine = node::engine(config, &log, metrics, &guid);
     let core = Arc::new(Core {
-        engine: node::engine(config, &log, metrics, &guid),
+        letters: Disk::new(log.clone(), Some(engine.clone()), &name),
+        engine,
         history: history::Keeper::new(directory.path()),
         leases: Arc::new(leases.map_err(registered)?),
         key: OnceLock::new(),

@@ -103,6 +103,17 @@ pub(super) fn encode(entry: &Entry, out: &mut Vec<u8>) {
 
 pub(super) fn decode(bytes: &Bytes) -> Result<Entry, WireError> {
     let mut fields = Fields::new(bytes);
+    let mut entry = read_failure(&mut fields)?;
+    entry.message = envelope::decode(&fields.rest(), &|_| None)?.message;
+    Ok(entry)
+}
+
+/// Reads all but the message, which is empty.
+pub(super) fn decode_failure(bytes: &Bytes) -> Result<Entry, WireError> {
+    read_failure(&mut Fields::new(bytes))
+}
+
+fn read_failure(fields: &mut Fields<'_>) -> Result<Entry, WireError> {
     let format = fields.u8()?;
     if format == 0 || format > FORMAT {
         return Err(WireError::Newer {
@@ -134,11 +145,10 @@ pub(super) fn decode(bytes: &Bytes) -> Result<Entry, WireError> {
     let sinks = (0..count)
         .map(|_| fields.text())
         .collect::<Result<Vec<_>, _>>()?;
-    let replay_of = (format >= 3).then(|| envelope::read_replay_of(&mut fields, format >= 4));
+    let replay_of = (format >= 3).then(|| envelope::read_replay_of(fields, format >= 4));
     let replay_of = replay_of.transpose()?;
-    let message = envelope::decode(&fields.rest(), &|_| None)?.message;
     Ok(Entry {
-        message,
+        message: Message::new(Text::new(), Bytes::new()),
         origin,
         sinks,
         kind,

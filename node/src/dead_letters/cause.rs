@@ -1,25 +1,11 @@
-//! Open dead letters by their cause.
+//! What makes dead letters be of one cause.
 
-use std::{
-    collections::HashMap,
-    time::{Duration, Instant},
-};
-
-use hermod_api::platform::{self, Error, LetterOrigin, extended::LetterGroup};
-use hermod_engine::{DeadLetter, DeadLetters, Fate, Origin};
-use hermod_sdk::Text;
+use hermod_api::platform::{LetterOrigin, extended::LetterGroup};
+use hermod_engine::Origin;
 use serde::{Deserialize, Serialize};
-
-use super::walk::{CHUNK, Walk};
 
 /// Most characters of a reason that tell causes apart. They stand in addresses too.
 const CHARS_MAX: usize = 200;
-
-/// Most causes that are told apart (I9).
-const CAUSES_MAX: usize = 1000;
-
-/// Longest time for a look at all of them; what was not seen by then is said to be missing.
-pub(super) const LOOK_MAX: Duration = Duration::from_secs(2);
 
 /// What stands in front of a code, which is no mere number.
 const BEFORE_CODES: [&str; 3] = ["answered with ", "result is ", "SQLSTATE "];
@@ -38,67 +24,19 @@ pub(crate) struct Causes {
     pub(crate) complete: bool,
 }
 
-/// Looks at the open dead letters of a workflow. It reads the disk.
-pub(super) fn causes(letters: &DeadLetters) -> Result<Causes, Error> {
-    let began = Instant::now();
-    let total = letters.count();
-    let mut known: HashMap<(Origin, Text, String), LetterGroup> = HashMap::new();
-    let mut complete = true;
-    let mut walk = Walk::new(letters, 0);
-    loop {
-        let found = walk.read(CHUNK)?;
-        if found.is_empty() {
-            break;
-        }
-        let open = found.into_iter().filter(|one| one.state == Fate::Open);
-        for letter in open {
-            complete &= add(&mut known, letter);
-        }
-        if began.elapsed() > LOOK_MAX {
-            complete = false;
-            break;
-        }
+/// Adds what else has the cause of a group.
+pub(super) fn add(known: &mut LetterGroup, other: LetterGroup) {
+    known.count += other.count;
+    known.more.again += other.more.again;
+    known.first_ms = known.first_ms.min(other.first_ms);
+    let other = other.released;
+    if other.last_ms >= known.last_ms {
+        known.last_ms = other.last_ms;
+        known.example = other.example;
     }
-    let mut groups = known.into_values().collect();
-    let all = cut(&mut groups);
-    Ok(Causes {
-        groups,
-        total,
-        complete: complete && all && walk.damaged.is_empty(),
-    })
-}
-
-/// Counts a dead letter in; returns whether there was room for its cause.
-fn add(known: &mut HashMap<(Origin, Text, String), LetterGroup>, letter: DeadLetter) -> bool {
-    let first_ms = u64::try_from(letter.first_ms()).unwrap_or(0);
-    let is_again = letter.replay_of.is_some();
-    let key = (letter.origin, letter.kind, alike(&letter.reason));
-    if !known.contains_key(&key) && known.len() >= CAUSES_MAX {
-        return false;
-    }
-    let time_ms = u64::try_from(letter.time_ms).unwrap_or(0);
-    let (origin, kind, reason) = &key;
-    let new = platform::LetterGroup {
-        origin: origin_of(origin),
-        kind: kind.to_string(),
-        reason: reason.clone(),
-        first_ms,
-        ..platform::LetterGroup::default()
-    };
-    let group = known.entry(key).or_insert(new.into());
-    group.count += 1;
-    group.more.again += u64::from(is_again);
-    group.first_ms = group.first_ms.min(first_ms);
-    if time_ms >= group.last_ms {
-        group.last_ms = time_ms;
-        group.example = letter.reason;
-    }
-    for sink in &letter.sinks {
-        if !group.sinks.iter().any(|known| **known == **sink) {
-            group.sinks.push(sink.to_string());
-        }
-    }
-    true
+    known.sinks.extend(other.sinks);
+    known.sinks.sort();
+    known.sinks.dedup();
 }
 
 /// Leaves the greatest groups, in order; returns whether that is all.
@@ -155,7 +93,12 @@ pub(super) fn alike(reason: &str) -> String {
                         out.push_str(code);
                         code.len()
                     }
-                    0 => keep(&mut out, next),
+                    // A number may begin within a word, but not at a letter.
+                    0 => {
+                        let letters = rest.bytes().take_while(u8::is_ascii_alphabetic).count();
+                        out.push_str(&rest[..letters]);
+                        letters
+                    }
                     length => {
                         out.push('#');
                         length

@@ -8,6 +8,7 @@ use hermod_wal::Log;
 use serde_json::Value;
 
 use super::{
+    census::Census,
     group::groups,
     list::{list, show},
     piece::{Span, piece},
@@ -22,6 +23,7 @@ pub(crate) struct Disk {
     log: Log,
     engine: Option<Engine>,
     node: String,
+    pub(super) census: Census,
 }
 
 impl Disk {
@@ -31,6 +33,7 @@ impl Disk {
             log,
             engine,
             node: node.to_owned(),
+            census: Census::default(),
         }
     }
 
@@ -54,6 +57,16 @@ impl Disk {
         DeadLetters::workflows(&self.log)
     }
 
+    /// Does what may read many of them on a thread where that holds up nothing else.
+    async fn reading<T: Send + 'static>(
+        &self,
+        read: impl FnOnce(&Self) -> Result<T, Error> + Send + 'static,
+    ) -> Result<T, Error> {
+        let disk = self.clone();
+        let read = tokio::task::spawn_blocking(move || read(&disk)).await;
+        read.map_err(|error| Error::new(ErrorKind::Unavailable, error.to_string()))?
+    }
+
     /// Answers a question; `is_elsewhere` says whether the workflow that it changes is another node's.
     pub(crate) async fn answer(
         &self,
@@ -68,8 +81,15 @@ impl Disk {
                 query,
                 contains,
             } => {
-                let wanted = (&query, contains.as_deref());
-                let page = list(self.place(&workflow), &self.node, wanted)?;
+                let place = self.place(&workflow);
+                let page = self.reading(move |disk| {
+                    list(
+                        place,
+                        (&disk.node, &disk.census),
+                        (&query, contains.as_deref()),
+                    )
+                });
+                let page = page.await?;
                 // I6: what is damaged is named, in a node's log too.
                 for damage in page.damaged.iter().filter(|_| self.engine.is_some()) {
                     tracing::error!(
@@ -89,7 +109,10 @@ impl Disk {
             Question::Discard { workflow, which } => {
                 json(&change(to_change(&workflow), &which, Change::Discard).await?)
             }
-            Question::Groups { workflow } => json(&groups(self, workflow.as_deref()).await?),
+            Question::Groups { workflow } => {
+                let counted = self.reading(move |disk| groups(disk, workflow.as_deref()));
+                json(&counted.await?)
+            }
             Question::ReplayOne {
                 workflow,
                 seq,

@@ -1,6 +1,6 @@
 //! What chooses among dead letters.
 
-use hermod_api::platform::{DeadLetterQuery, Selection};
+use hermod_api::platform::{DeadLetterQuery, Selection, extended::LetterGroup};
 use hermod_engine::{DeadLetter, Origin};
 
 use super::cause::alike;
@@ -41,6 +41,20 @@ impl<'a> Filter<'a> {
             && self.message.is_none()
             && self.origin.is_none()
             && self.reason.is_none()
+    }
+
+    /// Returns whether it takes or leaves all letters of a cause alike.
+    pub(super) fn is_by_cause(&self) -> bool {
+        self.sink.is_none() && self.message.is_none()
+    }
+
+    pub(super) fn fits_cause(&self, group: &LetterGroup) -> bool {
+        self.kind.is_none_or(|kind| group.kind == kind)
+            && self.origin.is_none_or(|id| group.origin.id == id)
+            && self
+                .reason
+                .as_ref()
+                .is_none_or(|reason| group.reason == *reason)
     }
 
     pub(super) fn fits(&self, letter: &DeadLetter) -> bool {

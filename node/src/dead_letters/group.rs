@@ -1,47 +1,36 @@
 //! Open dead letters by their cause: counted on each node, put together by whoever was asked.
 
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use hermod_api::platform::{
-    Error, ErrorKind, NodeAnswer,
+    Error, NodeAnswer,
     extended::{LetterGroup, LetterGroups},
 };
-use hermod_engine::DeadLetters;
 
 use super::{
-    cause::{Causes, LOOK_MAX, causes, cut},
+    cause::{Causes, add, cut},
     disk::Disk,
 };
 
-/// Counts those on this node's disk, of one workflow or of all.
-pub(super) async fn groups(disk: &Disk, workflow: Option<&str>) -> Result<Causes, Error> {
-    let workflows = match workflow {
-        Some(workflow) => vec![workflow.to_owned()],
-        None => disk.workflows(),
-    };
-    let places = workflows
-        .into_iter()
-        .filter_map(|id| disk.place(&id).map(|place| (id, place.letters)))
-        .collect();
-    let looked = tokio::task::spawn_blocking(move || look(places)).await;
-    looked.map_err(|error| Error::new(ErrorKind::Unavailable, error.to_string()))?
-}
+/// Longest time for a look at all of them; what was not seen by then is said to be missing.
+pub(super) const LOOK_MAX: Duration = Duration::from_secs(2);
 
-/// Looks at one workflow after the other. Those for which there is no time are counted, and their causes missing.
-fn look(places: Vec<(String, DeadLetters)>) -> Result<Causes, Error> {
-    let began = Instant::now();
+/// Counts those on this node's disk, of one workflow or of all. It reads the disk.
+pub(super) fn groups(disk: &Disk, workflow: Option<&str>) -> Result<Causes, Error> {
+    let deadline = Instant::now() + LOOK_MAX;
+    let workflows = workflow.map_or_else(|| disk.workflows(), |id| vec![id.to_owned()]);
+    if workflow.is_none() {
+        disk.census.keep_only(&workflows);
+    }
     let mut all = Causes {
         complete: true,
         ..Causes::default()
     };
-    for (workflow, letters) in places {
-        if began.elapsed() > LOOK_MAX {
-            let missing = letters.count();
-            all.total += missing;
-            all.complete &= missing == 0;
+    for workflow in workflows {
+        let Some(place) = disk.place(&workflow) else {
             continue;
-        }
-        let found = causes(&letters)?;
+        };
+        let found = disk.census.causes(&workflow, &place.letters, deadline)?;
         all.total += found.total;
         all.complete &= found.complete;
         all.groups.extend(found.groups.into_iter().map(|mut group| {
@@ -79,20 +68,6 @@ pub(crate) fn together(
     }
     all.complete &= cut(&mut all.groups);
     all
-}
-
-fn add(known: &mut LetterGroup, other: LetterGroup) {
-    known.count += other.count;
-    known.more.again += other.more.again;
-    known.first_ms = known.first_ms.min(other.first_ms);
-    let other = other.released;
-    if other.last_ms > known.last_ms {
-        known.last_ms = other.last_ms;
-        known.example = other.example;
-    }
-    known.sinks.extend(other.sinks);
-    known.sinks.sort();
-    known.sinks.dedup();
 }
 
 #[cfg(test)]

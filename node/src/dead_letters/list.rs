@@ -1,5 +1,7 @@
 //! Dead letters in the API's words.
 
+use std::time::Instant;
+
 use hermod_api::platform::{
     self, DeadLetterQuery, Error, MessageView, Payload,
     extended::{DeadLetter, ReplayOf},
@@ -10,46 +12,62 @@ use serde_json::Value;
 
 use super::{
     cause::origin_of,
+    census::{Census, stretches},
     filter::Filter,
+    group::LOOK_MAX,
     place::Place,
     question::Page,
     walk::{CHUNK, Walk, refused},
 };
 
-/// Lists those of a workflow.
+/// Lists those of a workflow. It reads the disk.
 pub(super) fn list(
     place: Option<Place>,
-    node: &str,
+    (node, census): (&str, &Census),
     (query, contains): (&DeadLetterQuery, Option<&str>),
 ) -> Result<Page, Error> {
     let mut page = Page::default();
-    let Some(Place { letters, .. }) = place else {
+    let Some(Place { id, letters, .. }) = place else {
         return Ok(page);
     };
     let filter = Filter::asked(query);
-    let plain = filter.takes_all() && !query.closed && contains.is_none();
-    let mut walk = Walk::new(&letters, if plain { query.from } else { 0 });
-    loop {
-        let found = walk.read(CHUNK)?;
-        if found.is_empty() {
-            break;
+    let is_by_cause = filter.is_by_cause() && !query.closed && contains.is_none();
+    let plain = is_by_cause && filter.takes_all();
+    for stretch in stretches(&letters) {
+        let shows_none = stretch.end <= query.from || page.data.len() >= query.limit;
+        if plain && shows_none {
+            continue;
         }
-        let wanted = found
-            .iter()
-            .filter(|letter| query.closed || letter.state == Fate::Open)
-            .filter(|letter| filter.fits(letter))
-            .filter(|letter| contains.is_none_or(|text| letter.holds(text)));
-        for letter in wanted {
-            page.total += 1;
-            if letter.seq >= query.from && page.data.len() < query.limit {
-                page.data.push(shown(node, letter, false));
+        if is_by_cause && !plain {
+            let count = census.count(&id, &letters, stretch.clone(), Instant::now() + LOOK_MAX)?;
+            let fitting = count.groups.iter().filter(|group| filter.fits_cause(group));
+            let fitting: u64 = fitting.map(|group| group.count).sum();
+            if count.complete && (shows_none || fitting == 0) {
+                page.total += fitting;
+                continue;
             }
         }
-        if plain && page.data.len() >= query.limit {
-            break;
+        let from = stretch.start.max(if plain { query.from } else { 0 });
+        let mut walk = Walk::until(&letters, from, stretch.end);
+        while !plain || page.data.len() < query.limit {
+            let found = walk.read(CHUNK)?;
+            if found.is_empty() {
+                break;
+            }
+            let wanted = found
+                .iter()
+                .filter(|letter| query.closed || letter.state == Fate::Open)
+                .filter(|letter| filter.fits(letter))
+                .filter(|letter| contains.is_none_or(|text| letter.holds(text)));
+            for letter in wanted {
+                page.total += 1;
+                if letter.seq >= query.from && page.data.len() < query.limit {
+                    page.data.push(shown(node, letter, false));
+                }
+            }
         }
+        page.damaged.extend(walk.damaged);
     }
-    page.damaged = walk.damaged;
     page.open = letters.count();
     if plain {
         page.total = page.open;

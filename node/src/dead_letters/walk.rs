@@ -11,6 +11,7 @@ pub(super) struct Walk<'a> {
     letters: &'a DeadLetters,
     next: u64,
     end: u64,
+    list: fn(&DeadLetters, u64, usize) -> Result<Vec<DeadLetter>, DeadLetterError>,
     /// Records that cannot be read (I6).
     pub(super) damaged: Vec<String>,
 }
@@ -26,7 +27,16 @@ impl<'a> Walk<'a> {
             letters,
             next: from.max(letters.bounds().0),
             end,
+            list: DeadLetters::list,
             damaged: Vec::new(),
+        }
+    }
+
+    /// Leaves the messages empty, which is much quicker.
+    pub(super) fn without_messages(self) -> Self {
+        Self {
+            list: DeadLetters::list_failures,
+            ..self
         }
     }
 
@@ -39,7 +49,7 @@ impl<'a> Walk<'a> {
     pub(super) fn read(&mut self, limit: usize) -> Result<Vec<DeadLetter>, Error> {
         while self.next < self.end {
             let left = usize::try_from(self.end - self.next).unwrap_or(usize::MAX);
-            match self.letters.list(self.next, limit.min(left).max(1)) {
+            match (self.list)(self.letters, self.next, limit.min(left).max(1)) {
                 Ok(found) => {
                     let Some(last) = found.last() else { break };
                     self.next = last.seq + 1;
@@ -52,9 +62,7 @@ impl<'a> Walk<'a> {
                 }
                 Err(DeadLetterError::Damaged { seq, .. }) => {
                     let sound = usize::try_from(seq - self.next).unwrap_or(1);
-                    let found = self
-                        .letters
-                        .list(self.next, sound)
+                    let found = (self.list)(self.letters, self.next, sound)
                         .map_err(|error| refused(&error))?;
                     self.next = seq;
                     if !found.is_empty() {

@@ -62,7 +62,7 @@ impl Answerer {
         let work = match question {
             Question::DeadLetters(question) => {
                 let is_elsewhere = core.is_elsewhere(&question).await;
-                return core.letters().answer(question, is_elsewhere).await;
+                return core.letters.answer(question, is_elsewhere).await;
             }
             Question::Work(work) => work,
         };

@@ -38,6 +38,7 @@ pub(super) struct Core {
     pub(super) metadata: Metadata,
     pub(super) engine: Engine,
     pub(super) log: Log,
+    pub(super) letters: Disk,
     pub(super) history: history::Keeper,
     pub(super) leases: Arc<Leases>,
     pub(super) key: OnceLock<StoreKey>,
@@ -103,11 +104,6 @@ impl Core {
     pub(super) async fn runs_elsewhere(&self, workflow: &str) -> bool {
         let lease = self.lease(workflow).await;
         lease.is_some_and(|lease| lease.node != self.owner.node)
-    }
-
-    /// Returns the dead letters on this node's disk.
-    pub(super) fn letters(&self) -> Disk {
-        Disk::new(self.log.clone(), Some(self.engine.clone()), &self.name)
     }
 
     /// Returns whether a question is to change dead letters of a workflow that is another node's.

@@ -66,7 +66,7 @@ impl Respondent for SocketView {
         match request {
             Request::DeadLetters(question) => {
                 let is_elsewhere = self.core.is_elsewhere(&question).await;
-                dead_letters::answer(&self.core.letters(), is_elsewhere, &journal, question).await
+                dead_letters::answer(&self.core.letters, is_elsewhere, &journal, question).await
             }
             Request::SetUp { user, password } => self.set_up(&user, Secret::new(password)).await,
             Request::RenewSetup => self.renew_setup().await,

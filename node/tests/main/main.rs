@@ -4,6 +4,8 @@
 #[cfg(test)]
 mod bad_input;
 #[cfg(test)]
+mod causes;
+#[cfg(test)]
 mod checkout;
 #[cfg(test)]
 mod client;

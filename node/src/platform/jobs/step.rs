@@ -111,6 +111,6 @@ async fn work(core: &Core, step: &Step, more: &JobMore) -> Result<Piece, Error> 
         JobAction::Discard => Change::Discard,
     });
     let is_elsewhere = core.runs_elsewhere(&step.workflow).await;
-    let place = core.letters().place_to_change(&step.workflow, is_elsewhere);
+    let place = core.letters.place_to_change(&step.workflow, is_elsewhere);
     piece(place, &step.which, (change, more), step.span).await
 }
