@@ -55,7 +55,7 @@ pub use log_ring::{LogLevel, LogLine, LogRing};
 pub use node::{Engines, LeaseState, LogState, Node, StoreState, Whereabouts, Workers};
 pub use platform::Platform;
 pub use proxies::{NoNetwork, Proxies};
-pub use push::forward::{Forward, Forwarded, ForwardedAnswer, answer_forwarded};
+pub use push::forward::{Forward, Forwarded, ForwardedAnswer, answer_anywhere, answer_forwarded};
 pub use rest::{Api, ApiError, ApiOptions, Hsts, openapi};
 pub use schemas::{
     NewSchema, Registered, SchemaError, bring_schemas, check_schema, register_schema,

@@ -44,7 +44,7 @@ pub use trace::{Trace, TraceError, TraceOutcome, TraceOutput, TraceStep};
 use hermod_sdk::{Message, SourceCommand};
 use hermod_storage::{EntryDraft, Key};
 
-use crate::LogRing;
+use crate::{Forwarded, ForwardedAnswer, LogRing};
 
 /// This node, as it says itself.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -266,6 +266,15 @@ pub trait Platform: Send + Sync + 'static {
     /// [`ErrorKind::Conflict`] if the workflow does not run, or has its messages elsewhere, [`ErrorKind::Invalid`] if it has no such sink.
     async fn send_again(&self, _workflow: &str, _which: &SendAgain) -> Result<SentAgain, Error> {
         let message = "this node cannot send messages again";
+        Err(Error::new(ErrorKind::Invalid, message))
+    }
+
+    /// Hands a request to a source that is pushed to, on whichever node that is, and returns what its sender would be told.
+    ///
+    /// # Errors
+    /// [`ErrorKind::Invalid`] if this node reaches no sources.
+    async fn push(&self, _request: Forwarded) -> Result<ForwardedAnswer, Error> {
+        let message = "this node cannot hand messages to sources";
         Err(Error::new(ErrorKind::Invalid, message))
     }
 

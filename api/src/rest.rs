@@ -38,6 +38,7 @@ mod setting;
 mod shape;
 mod stream;
 mod tap;
+mod test_message;
 mod token;
 mod trace;
 mod transfer;

@@ -387,7 +387,8 @@ impl Parts {
         front: Front,
     ) -> Result<Site, Failure> {
         let (core, stop) = (&self.core, self.tasks.cancelled());
-        let api = entrance::api(config, core, answerer, front, stop.clone())?;
+        let views = (answerer, self.view.clone());
+        let api = entrance::api(config, core, views, front, stop.clone())?;
         let dock = dock::Dock::new(core.clone(), config, self.directory.path());
         let dock = core.mode.has_api().then(|| Arc::new(dock));
         let (server, site) = entrance::server(config, core, self.view.clone(), (api, dock)).await?;

@@ -26,13 +26,33 @@ use crate::{Code, Node, Whereabouts, connection::Shared, problem::Problem};
 pub(crate) const BODY_BYTES_MAX: usize = 16 << 20;
 
 /// How long the other node may take, where the sender sets no limit.
-pub(super) const TIMEOUT: Duration = Duration::from_secs(30);
+pub(crate) const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// How much longer its answer is waited for, so that it is the other node that gives up.
 const GRACE: Duration = Duration::from_secs(2);
 
 /// When to come back while it is being found out who has the workflow, or while it moves.
 const MOVE_WAIT: Duration = Duration::from_secs(1);
+
+/// Answers a request that has not come in at the source's own address, here or through the node that has the source.
+///
+/// # Cancel safety
+/// Dropping the future leaves it open whether the messages were kept.
+pub async fn answer_anywhere<N: Node>(node: &N, request: Forwarded) -> ForwardedAnswer {
+    let protocol = request.protocol;
+    let answered = async {
+        let is_here = node.intake(protocol, &request.path).is_some()
+            || ask(node, protocol, &request.path).await?.is_some();
+        if is_here {
+            return Ok(answer_forwarded(node, request).await);
+        }
+        send(node, request).await
+    };
+    match answered.await {
+        Ok(answer) => answer,
+        Err(problem) => ForwardedAnswer::read(answer::failure(protocol, problem)).await,
+    }
+}
 
 /// Hands a request of HTTP to the node that has its source.
 pub(super) async fn elsewhere<N: Node>(

@@ -7,7 +7,7 @@ mod status;
 mod tasks;
 mod timed;
 
-use std::{sync::Arc, time::Duration};
+use std::{borrow::Cow, sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use hermod_proto::source::grpc::v1::{DESCRIPTOR_SET, PublishResponse};
@@ -162,11 +162,7 @@ impl<N: Node> Service<N> {
             let detail = "the message is no `PublishRequest`";
             Problem::new(Code::Malformed, StatusCode::BAD_REQUEST, detail)
         })?;
-        let path = address::plain(addressed.path.trim_matches('/'));
-        let path = match &*path {
-            "" => DEFAULT_PATH,
-            path => path,
-        };
+        let path = &*plain_path(&addressed.path);
         let node = &*self.shared.node;
         let mut intake = node.intake(PushProtocol::Grpc, path);
         if intake.is_none() {
@@ -209,6 +205,14 @@ impl<N: Node> Service<N> {
     }
 }
 
+/// Returns the path that a request or a source names, in its one spelling.
+pub(crate) fn plain_path(path: &str) -> Cow<'_, str> {
+    match address::plain(path.trim_matches('/')) {
+        path if path.is_empty() => DEFAULT_PATH.into(),
+        path => path,
+    }
+}
+
 fn accepted(id: String) -> PublishResponse {
     PublishResponse {
         id,
@@ -217,7 +221,7 @@ fn accepted(id: String) -> PublishResponse {
 }
 
 /// Reads the answer of another node, which is that of a webhook.
-fn translated(answer: &ForwardedAnswer) -> Result<PublishResponse, Problem> {
+pub(crate) fn translated(answer: &ForwardedAnswer) -> Result<PublishResponse, Problem> {
     #[derive(serde::Deserialize)]
     struct Kept {
         id: String,

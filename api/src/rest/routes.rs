@@ -33,7 +33,9 @@ use super::{
         SetupState, TokenMade, TokenView, Trim, Trimmed, UserChange, UserView, Users, VersionView,
         Whole, WorkerDraft, WorkerView, WorkflowDraft, WorkflowView,
     },
-    tap, token,
+    tap,
+    test_message::{self, Published, TestMessage},
+    token,
     trace::{self, TraceRequest},
     transfer, user,
     workflow::{self, SnapshotRequest},
@@ -198,6 +200,8 @@ fn sources() -> Vec<Route> {
         route(delete("/api/sources/{id}"), "deleteSource", EDITOR, "Removes a source that no workflow names", DONE, by!(connection::delete, Direction::Source))
             .if_match().refuses(&[409]),
         route(post("/api/sources/{id}/test"), "testSavedSource", EDITOR, "Tries a source", json::<Probe>(), by!(connection::test_saved, Direction::Source)),
+        route(post("/api/sources/{id}/publish"), "publishToSource", EDITOR, "Sends a message to a source of the type `grpc` without speaking gRPC, and answers once its workflow has acknowledged it", json::<Published>(), by!(test_message::publish))
+            .takes::<TestMessage>().refuses(&[409]),
         route(get("/api/sources/{id}/workflows"), "listSourceWorkflows", VIEWER, "Lists the workflows that name a source", json::<Users>(), by!(connection::users, Direction::Source)),
     ]
 }

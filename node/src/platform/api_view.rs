@@ -6,7 +6,7 @@ use async_trait::async_trait;
 use base64::{Engine as _, engine::general_purpose::STANDARD as BASE64};
 use bytes::Bytes;
 use hermod_api::{
-    LogRing, Platform,
+    Forwarded, ForwardedAnswer, LogRing, Platform, answer_anywhere,
     platform::{
         Backlog, Changed, Cluster, Connector, CourseQuery, Database, DeadLetter, DeadLetterPage,
         DeadLetterQuery, Direction, Discovery, Error, ErrorKind, EventQuery, History, Job, JobMore,
@@ -34,12 +34,14 @@ use super::{
 use crate::{
     dead_letters::{self, Causes, Page, Question},
     discovery::{self, Configured},
+    node::ServerView,
 };
 
 /// The node, to its API.
 pub(super) struct ApiView {
     pub(super) core: Arc<Core>,
     pub(super) answerer: Arc<Answerer>,
+    pub(super) server: Arc<ServerView>,
     pub(super) database: Database,
     pub(super) logs: LogRing,
 }
@@ -267,6 +269,10 @@ impl Platform for ApiView {
 
     async fn messages(&self, workflow: &str, query: &MessageQuery) -> Result<KeptPage, Error> {
         kept::everywhere(&self.answerer, workflow, query).await
+    }
+
+    async fn push(&self, request: Forwarded) -> Result<ForwardedAnswer, Error> {
+        Ok(answer_anywhere(&*self.server, request).await)
     }
 
     async fn send_again(&self, workflow: &str, which: &SendAgain) -> Result<SentAgain, Error> {

@@ -24,7 +24,7 @@ pub(crate) struct Front {
 pub(super) fn api(
     config: &Config,
     core: &Arc<Core>,
-    answerer: Arc<Answerer>,
+    (answerer, server): (Arc<Answerer>, Arc<ServerView>),
     front: Front,
     stop: CancellationToken,
 ) -> Result<Option<Api>, Failure> {
@@ -34,6 +34,7 @@ pub(super) fn api(
     let view = ApiView {
         core: core.clone(),
         answerer,
+        server,
         database: Database {
             kind: config.db_type.clone(),
             conn: metadata::shown(config),

@@ -70,5 +70,7 @@ mod stopping;
 #[cfg(test)]
 mod sweep_postgres;
 #[cfg(test)]
+mod test_message;
+#[cfg(test)]
 mod tls;
 mod tracing;

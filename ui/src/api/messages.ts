@@ -47,3 +47,8 @@ export function sendAgain(id: string, body: Schemas["SendAgain"]): Promise<Schem
   const params = { ...own, path: { id } };
   return data(api.POST("/api/workflows/{id}/messages/send-again", { params, body }));
 }
+
+/** Has the node hand a message to a gRPC source. */
+export function publish(id: string, body: Schemas["TestMessage"]): Promise<Schemas["Published"]> {
+  return data(api.POST("/api/sources/{id}/publish", { params: { ...own, path: { id } }, body }));
+}

@@ -221,8 +221,12 @@ export const workflowText = {
   },
   entry: {
     title: "Send messages to it",
+    titleOf: (source: string) => `Send messages to ${source}`,
     url: "Address",
+    path: "Path that gRPC calls name",
     curl: "With curl",
+    grpcurl: "With grpcurl, at the usual port",
+    denied: "A test message for a gRPC source needs the role Editor.",
     body: "Test message",
     secret: "Secret of the source",
     secretHint: "It asks for one, and this page does not know it. It is used for this message and not kept.",

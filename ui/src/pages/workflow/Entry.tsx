@@ -13,16 +13,25 @@ import {
   Tooltip,
 } from "@mantine/core";
 import { IconCheck, IconCopy } from "@tabler/icons-react";
-import { useMutation, useQuery } from "@tanstack/react-query";
+import { useMutation, useQueries } from "@tanstack/react-query";
 import { useState } from "react";
 import { connectionQuery } from "../../api/connections";
 import { readStatus, type Workflow } from "../../api/workflows";
+import { useMay } from "../../app/session";
 import { graphOf } from "../../editor/graph";
 import type { JsonObject } from "../../format/exact";
 import { Failure } from "../../parts/Failure";
 import { text as base } from "../../text/en";
 import { workflowText } from "../../text/workflows";
-import { curlLine, entryPoint, messageOf, sampleBody, sendTest, type EntryPoint } from "./entry-point";
+import {
+  curlLine,
+  entryPoint,
+  grpcurlLine,
+  messageOf,
+  sampleBody,
+  sendTest,
+  type EntryPoint,
+} from "./entry-point";
 import { Deliveries } from "./journey/Deliveries";
 import { useWay, type Followed } from "./journey/useWay";
 
@@ -30,13 +39,17 @@ const text = workflowText.entry;
 
 /** Where messages go in, for sources that are pushed to; nothing for others. */
 export function Entry({ workflow, document }: { workflow: Workflow; document: JsonObject }) {
-  const source = graphOf(document).nodes.find((node) => node.type === "source")?.ref_id;
-  const { data } = useQuery({
-    ...connectionQuery("sources", source ?? ""),
-    enabled: source !== undefined,
-  });
-  const entry = data && entryPoint(data.document);
-  return entry ? <Send key={entry.path} workflow={workflow} entry={entry} /> : null;
+  const named = graphOf(document).nodes.flatMap((node) => (node.type === "source" && node.ref_id) || []);
+  const sources = useQueries({ queries: [...new Set(named)].map((id) => connectionQuery("sources", id)) });
+  const entries = sources.flatMap(({ data }) => (data && entryPoint(data.document)) ?? []);
+  return entries.map((entry) => (
+    <Send
+      key={entry.type + entry.path}
+      workflow={workflow}
+      entry={entry}
+      title={named.length > 1 ? text.titleOf(entry.source) : text.title}
+    />
+  ));
 }
 
 /** Where in the log everything stands that was accepted until now: before the next one. */
@@ -50,12 +63,14 @@ async function placeBehind(id: string): Promise<NonNullable<Followed["place"]>> 
 export function Send({
   workflow,
   entry,
+  title = text.title,
   isNext = false,
   first,
   onSent,
 }: {
   workflow: Workflow;
   entry: EntryPoint;
+  title?: string;
   /** It is what somebody wants to do now. */
   isNext?: boolean;
   /** The message that is there to be sent, until somebody changes it. */
@@ -80,11 +95,17 @@ export function Send({
       }
     },
   });
-  const { origin } = window.location;
+  const { origin, hostname } = window.location;
+  const isGrpc = entry.type === "grpc";
+  const may = useMay();
+  const isDenied = isGrpc && !may("publishToSource");
+  const shell = isGrpc
+    ? { label: text.grpcurl, value: grpcurlLine(entry, hostname, body) }
+    : { label: text.curl, value: curlLine(entry, origin, body) };
   return (
-    <Stack component="section" gap="xs" aria-label={text.title} maw={900}>
-      <Title order={2}>{text.title}</Title>
-      <Copied label={text.url} value={origin + entry.path} />
+    <Stack component="section" gap="xs" aria-label={title} maw={900}>
+      <Title order={2}>{title}</Title>
+      <Copied label={isGrpc ? text.path : text.url} value={isGrpc ? entry.path : origin + entry.path} />
       <Textarea
         label={text.body}
         autosize
@@ -106,13 +127,19 @@ export function Send({
       )}
       {!workflow.active && <Text size="sm">{text.stopped}</Text>}
       {insecure && <Text size="sm">{text.insecure}</Text>}
+      {isDenied && <Text size="sm">{text.denied}</Text>}
       <Group align="flex-start">
-        <Button autoFocus={isNext} loading={send.isPending} disabled={insecure} onClick={() => send.mutate()}>
+        <Button
+          autoFocus={isNext}
+          loading={send.isPending}
+          disabled={insecure || isDenied}
+          onClick={() => send.mutate()}
+        >
           {text.send}
         </Button>
         <details style={{ flex: 1, minWidth: 0 }}>
-          <summary>{text.curl}</summary>
-          <Copied label={text.curl} value={curlLine(entry, origin, body)} />
+          <summary>{shell.label}</summary>
+          <Copied {...shell} />
         </details>
       </Group>
       {send.data && "refused" in send.data && <Failure error={send.data.refused} />}

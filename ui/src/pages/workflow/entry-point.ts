@@ -1,11 +1,14 @@
 import type { Schemas } from "../../api/client";
+import { publish } from "../../api/messages";
 import { Problem, type ProblemBody } from "../../api/problem";
 import { pathName, PREFIXES } from "../../format/connection";
 import { member, scalar, type JsonObject } from "../../format/exact";
 
 /** Where a source that is pushed to takes messages. */
 export interface EntryPoint {
-  readonly type: "webhook" | "graphql";
+  /** The id of the source. */
+  readonly source: string;
+  readonly type: "webhook" | "graphql" | "grpc";
   /** The path as the source has it, without a slash at either end. */
   readonly name: string;
   /** The path of the requests. */
@@ -15,17 +18,21 @@ export interface EntryPoint {
   readonly guarded: boolean;
 }
 
-/** Reads it from a source's document; `undefined` for sources that are not pushed to over HTTP. */
+/** The path of a gRPC source that names none. */
+const GRPC_DEFAULT = "grpc/default";
+
+/** Reads it from a source's document; `undefined` for sources that are not pushed to. */
 export function entryPoint(source: JsonObject): EntryPoint | undefined {
   const type = scalar(member(source, "type"));
-  if (type !== "webhook" && type !== "graphql") return undefined;
+  if (type !== "webhook" && type !== "graphql" && type !== "grpc") return undefined;
   const config = member(source, "config");
-  const name = pathName(scalar(member(config, "path")), type);
+  const name = pathName(scalar(member(config, "path")), type) || (type === "grpc" ? GRPC_DEFAULT : "");
   const secret = member(config, type === "webhook" ? "secret" : "api_key");
   return {
+    source: scalar(member(source, "id")),
     type,
     name,
-    path: PREFIXES[type] + name,
+    path: (type === "grpc" ? "/" : PREFIXES[type]) + name,
     idHeader: scalar(member(config, "id_header")) || "Idempotency-Key",
     guarded: secret != null && secret !== "",
   };
@@ -60,6 +67,19 @@ export function curlLine(entry: EntryPoint, origin: string, body: string): strin
   return parts.join(" ");
 }
 
+/** The same call for a shell, to the usual port of gRPC. */
+export function grpcurlLine(entry: EntryPoint, host: string, body: string): string {
+  const bytes = Array.from(new TextEncoder().encode(body), (byte) => String.fromCodePoint(byte));
+  const request = JSON.stringify({ path: entry.path, payload: btoa(bytes.join("")) });
+  return [
+    "grpcurl -plaintext",
+    ...(entry.guarded ? ['-H "x-api-key: $SECRET"'] : []),
+    `-d ${quoted(request)}`,
+    quoted(`${host}:50051`),
+    "hermod.source.grpc.v1.SourceService/Publish",
+  ].join(" ");
+}
+
 async function signature(secret: string, body: string): Promise<string> {
   const bytes = new TextEncoder();
   const use = { name: "HMAC", hash: "SHA-256" };
@@ -70,6 +90,8 @@ async function signature(secret: string, body: string): Promise<string> {
 
 /** Sends one message as any sender would, and returns the id under which it was accepted. */
 export async function sendTest(entry: EntryPoint, body: string, secret: string): Promise<string> {
+  // A browser does not speak gRPC.
+  if (entry.type === "grpc") return (await publish(entry.source, { payload: body, api_key: secret })).id;
   const headers = new Headers({ "Content-Type": "application/json" });
   const made = `test-${Date.now()}-${Math.random().toString(36).slice(2, 8)}`;
   headers.set(entry.idHeader, made);
@@ -107,6 +129,6 @@ function acceptedId(answer: unknown): string | undefined {
 
 /** The message that a source makes of a body that was sent as `sendTest` does it. */
 export function messageOf(entry: EntryPoint, id: string, body: string): Schemas["MessageView"] {
-  const metadata = { content_type: "application/json" };
+  const metadata = entry.type === "grpc" ? {} : { content_type: "application/json" };
   return { id, operation: "event", table: entry.name, payload: body, metadata };
 }

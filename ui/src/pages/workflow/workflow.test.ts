@@ -3,7 +3,7 @@ import { held, saveEdit } from "../../api/workflows";
 import { parseExact, type JsonObject } from "../../format/exact";
 import { heldBy } from "../workflows/DeleteDialog";
 import { versionWords } from "../workflows/versionWords";
-import { curlLine, entryPoint } from "./entry-point";
+import { curlLine, entryPoint, grpcurlLine } from "./entry-point";
 import { readWorkflowSearch } from "./search";
 
 const read = (text: string) => parseExact(text) as JsonObject;
@@ -64,6 +64,13 @@ test("an entry point is read from the source; a secret is not put into the curl 
     `curl -X POST 'http://h/api/graphql/o' -H 'Content-Type: application/json' -H "X-API-Key: $SECRET" -d 'it'\\''s'`,
   );
   expect(entryPoint(read('{"type": "generator", "config": {}}'))).toBeUndefined();
+});
+
+test("a gRPC source has a path though it names none, and its line carries the bytes of the message", () => {
+  const entry = entryPoint({ type: "grpc", config: { api_key: { $secret: "set" } } });
+  expect(entry && grpcurlLine(entry, "h", "é")).toBe(
+    `grpcurl -plaintext -H "x-api-key: $SECRET" -d '{"path":"/grpc/default","payload":"w6k="}' 'h:50051' hermod.source.grpc.v1.SourceService/Publish`,
+  );
 });
 
 test("the path of a source has one spelling, however it was pasted", () => {

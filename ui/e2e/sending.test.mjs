@@ -1,0 +1,58 @@
+// Each source that is pushed to takes a test message, whatever it speaks.
+import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { after, before, test } from "node:test";
+import { ask, launch, looks, open, setUp, visitor } from "./browser.mjs";
+import { until } from "./furnish.mjs";
+import { startNode } from "./node.mjs";
+
+const KEY = "a key that senders know";
+
+const SOURCES = [
+  { id: "hook", type: "webhook", config: { path: "all" } },
+  { id: "graph", type: "graphql", config: { path: "all" } },
+  { id: "calls", type: "grpc", config: { path: "/all", api_key: KEY } },
+];
+
+let node, browser, page;
+before(async () => {
+  node = await startNode();
+  browser = await launch();
+  page = await visitor(browser, node);
+  await setUp(page, node);
+});
+after(async () => {
+  await browser?.close();
+  await node?.stop();
+});
+
+test("a workflow with a webhook, GraphQL and gRPC is sent a message at each; a wrong key ends no session", async () => {
+  const nodes = SOURCES.map(({ id }) => ({ id, type: "source", ref_id: id }));
+  await ask(page, "POST", "/api/workflows/import", {
+    workflow: {
+      id: "all",
+      nodes: [...nodes, { id: "out", type: "sink", ref_id: "lines" }],
+      edges: nodes.map(({ id }) => ({ id: `${id}-out`, source_id: id, target_id: "out" })),
+    },
+    sources: SOURCES,
+    sinks: [{ id: "lines", type: "file", config: { filename: "lines.ndjson" } }],
+  });
+  await ask(page, "POST", "/api/workflows/all/start");
+  await until(page, "all", (status) => status.state === "running");
+  await open(page, "/workflows/all");
+  const at = (id) => page.getByRole("region", { name: `Send messages to ${id}` });
+  const send = (id) => at(id).getByRole("button", { name: "Send a test message" }).click();
+
+  await send("calls");
+  await at("calls").getByRole("alert").getByText("/api_key").waitFor();
+  await at("calls").getByLabel("Secret of the source").fill(KEY);
+  await at("calls").getByLabel("Test message").fill('{"total": 12.50}');
+  for (const { id } of SOURCES) {
+    await send(id);
+    await at(id).getByTestId("accepted").getByText("Delivered").waitFor();
+  }
+  const lines = readFileSync(join(node.directory, "lines.ndjson"), "utf8").trim().split("\n");
+  assert.deepEqual([lines.length, lines.at(-1)], [3, '{"total": 12.50}']);
+  assert.deepEqual(await looks(page), []);
+});
