@@ -111,3 +111,40 @@ test("what comes behind a node that is out of view is asked in view", async () =
   await asked.waitFor();
   assert.ok((await asked.boundingBox()).x >= x);
 });
+
+test("D20: from afar few nodes are in the page, and each is reached by pointer, by keys and by a frame", async () => {
+  await open(page, "/workflows/big/edit");
+  await page.getByRole("button", { name: "Show all" }).click();
+  await page.locator(".canvas[data-sketch]").waitFor();
+  const nodes = page.locator(".react-flow__node");
+  const { x, y, width, height } = await page.locator(".sketch path").last().boundingBox();
+  const canvas = await page.locator(".canvas").boundingBox();
+  assert.ok(x >= canvas.x && x + width <= canvas.x + canvas.width, "all of it is in view");
+  assert.ok((await nodes.count()) < 50);
+
+  const middle = page.locator('[data-id^="keep-"][data-id$="-17"].react-flow__node').first();
+  assert.equal(await middle.count(), 0);
+  await page.mouse.move(x + width / 2, y + height / 2);
+  const id = await middle.getAttribute("data-id");
+  await page.locator(`[data-id="${id}"]`).click();
+  assert.equal(await page.getByLabel("Name of the node").inputValue(), id);
+  await page.keyboard.press("Escape");
+  await hasFocus(page, `[data-id="${id}"]`);
+  for (let step = 0; step < 10; step += 1) await page.keyboard.press("ArrowRight");
+  const [far, next] = [id.replace(/17$/, "27"), id.replace(/17$/, "28")];
+  await hasFocus(page, `[data-id="${far}"]`);
+  await page.keyboard.press("e");
+  await hasFocus(page, `[data-id="${far}-${next}"]`);
+
+  await page.getByRole("button", { name: "Show all" }).click();
+  await page.keyboard.down("Shift");
+  await page.mouse.move(x - 10, y - 10);
+  await page.mouse.down();
+  await page.mouse.move(x + width + 10, y + height + 10, { steps: 5 });
+  await page.mouse.up();
+  await page.keyboard.up("Shift");
+  await page
+    .locator(".react-flow__node.selected")
+    .nth(bundle().workflow.nodes.length - 1)
+    .waitFor();
+});

@@ -162,13 +162,18 @@ test("wires of a large graph end at their nodes, from afar and near", async () =
   });
   await open(page, "/workflows/long/edit");
   await box(last).waitFor();
-  const all = await page.evaluate(astray);
-  assert.ok(all.drawn > 100, `${all.drawn} wires are drawn`);
-  assert.equal(all.astray, 0);
+  const sketch = page.locator(".sketch-wires");
+  assert.equal((await sketch.getAttribute("d")).match(/M/g).length, edges.length);
+  const { x, y, width, height } = await sketch.boundingBox();
+  await page.mouse.move(x + width / 2, y + height / 2);
+  await box("n60").waitFor();
+  const pointed = await page.evaluate(astray);
+  assert.ok(pointed.drawn > 0, "wires near the pointer are there");
+  assert.equal(pointed.astray, 0);
   await open(page, `/workflows/long/edit?node=${first}`);
   await page.locator('.canvas:not([data-size="dots"])').waitFor();
   const near = await page.evaluate(astray);
-  assert.ok(near.drawn > 0 && near.drawn < all.drawn, `${near.drawn} wires are drawn`);
+  assert.ok(near.drawn > 0 && near.drawn < edges.length, `${near.drawn} wires are drawn`);
   assert.equal(near.astray, 0);
 });
 

@@ -78,10 +78,17 @@ function places() {
   return { free, node };
 }
 
+/** Looks for the places with the pointer in the middle of the picture: of a sketch only what is near it is in the page. */
+async function pointed(page) {
+  await page.locator(".react-flow__pane").hover({ force: true });
+  await page.waitForTimeout(50);
+  return page.evaluate(places);
+}
+
 /** What is done to a picture, each with how it is done. The last one acts on the node that was moved, which is selected. */
 const DEEDS = {
-  pan: async (page) => drag(page, (await page.evaluate(places)).free),
-  move: async (page) => drag(page, (await page.evaluate(places)).node),
+  pan: async (page) => drag(page, (await pointed(page)).free),
+  move: async (page) => drag(page, (await pointed(page)).node),
   edit: async (page) => {
     for (const key of ["Delete", "z", "y", "z", "y", "z", "y", "z", "y", "z"]) {
       await page.keyboard.press(key === "Delete" ? key : `Control+${key}`);

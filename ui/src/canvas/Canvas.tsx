@@ -11,14 +11,15 @@ import { canvasText as text } from "../text/canvas";
 import { CanvasContext, type Beside, type Editing } from "./context";
 import { Find } from "./Find";
 import { NOTHING, type Selection, type Tone } from "./flow";
-import { isLarge } from "./large";
 import { NodeBox } from "./NodeBox";
+import { isLarge } from "./sight";
 import { READABLE, sizeOf, WHOLE } from "./sizes";
 import { Sketch } from "./Sketch";
 import { useActs } from "./useActs";
 import { useChanges } from "./useChanges";
 import { useDrawn } from "./useDrawn";
 import { useKeys, type CanvasHandle } from "./useKeys";
+import { useSight } from "./useSight";
 import type { Picked } from "./walk";
 import { DrawnWire, Wire } from "./Wire";
 import { ZoomButtons } from "./ZoomButtons";
@@ -86,19 +87,18 @@ function Picture(props: CanvasProps) {
   const height = NODE_HEIGHT + (beside.Figures ? FIGURES_HEIGHT : 0);
   const { nodes, edges } = useDrawn({ graph, selection, moving, entry, height, nodeTone, edgeTone });
   const panning = useStore((store) => store.paneDragging);
-  const large = isLarge(nodes);
   // While a wire looks for its end, each node says whether it can be that.
-  const sketched = large && size === "dots" && !drawing && !edit?.pending;
+  const sketched = isLarge(nodes) && size === "dots" && !drawing && !edit?.pending;
+  const { shown, onPointer } = useSight({ nodes, edges }, sketched);
   const drawnIn = useStore((store) => store.domNode);
   const shared = useMemo(
     // `EdgeLabelRenderer` does the same, but looks for it again for each edge whenever anything moves.
     () => ({
       beside,
       edit,
-      large,
       labels: sketched ? undefined : (drawnIn?.querySelector(".react-flow__edgelabel-renderer") ?? undefined),
     }),
-    [beside, edit, large, sketched, drawnIn],
+    [beside, edit, sketched, drawnIn],
   );
   const acts = useActs(edit, onOpen);
   return (
@@ -113,11 +113,13 @@ function Picture(props: CanvasProps) {
         data-pending={edit?.pending !== undefined || undefined}
         onKeyDown={onKeyDown}
         onFocus={onFocus}
+        onPointerMove={onPointer}
+        onPointerUp={onPointer}
       >
         <ReactFlow
           aria-label={`${label}: ${text.size(nodes.length, edges.length)}`}
-          nodes={nodes}
-          edges={edges}
+          nodes={shown.nodes}
+          edges={shown.edges}
           nodeTypes={NODES}
           edgeTypes={EDGES}
           connectionLineComponent={DrawnWire}

@@ -4,24 +4,15 @@ import { memo, useContext } from "react";
 import { canvasText as text } from "../text/canvas";
 import { CanvasContext } from "./context";
 import { branchHeight, type BoxNode } from "./flow";
-import { useInSight } from "./large";
 
 /** A node: icon, name, one line of what it does, and what others show beside it. */
-export const NodeBox = memo(function NodeBox(props: NodeProps<BoxNode>) {
-  const { id, data, positionAbsoluteX: x, positionAbsoluteY: y, width = 0, height = 0 } = props;
-  const inSight = useInSight({ x, y, width, height });
+export const NodeBox = memo(function NodeBox({ id, data }: NodeProps<BoxNode>) {
   const { beside, edit } = useContext(CanvasContext);
   const { node, face, ways: all, open, tone } = data;
   const { Badge, Figures } = beside;
   const refused = edit?.pending?.refused.get(id);
   return (
-    <div
-      className="box"
-      data-type={node.type}
-      data-tone={tone}
-      data-refused={refused}
-      data-far={!inSight || undefined}
-    >
+    <div className="box" data-type={node.type} data-tone={tone} data-refused={refused}>
       <Handle type="target" position={Position.Left} isConnectableStart={false} />
       <span className="box-icon" aria-hidden>
         <face.icon size={20} stroke={1.6} />

@@ -5,20 +5,11 @@ import { createPortal } from "react-dom";
 import { canvasText as text } from "../text/canvas";
 import { CanvasContext } from "./context";
 import type { BoxNode, WireEdge } from "./flow";
-import { useInSight } from "./large";
 
 /** An edge, and in its middle what others say of it. */
 export const Wire = memo(function Wire(props: EdgeProps<WireEdge>) {
   const { id, source, target, selected } = props;
   const { beside, edit, labels } = useContext(CanvasContext);
-  const { sourceX, sourceY, targetX, targetY } = props;
-  const inSight = useInSight({
-    x: Math.min(sourceX, targetX),
-    y: Math.min(sourceY, targetY),
-    width: Math.abs(targetX - sourceX),
-    height: Math.abs(targetY - sourceY),
-  });
-  if (!inSight) return null;
   const [path, x, y] = getBezierPath(props);
   const Said = beside.Wire;
   return (

@@ -2,6 +2,7 @@ import { expect, test } from "vitest";
 import type { Graph } from "../editor/graph";
 import { boxes, keptBoxes, NOTHING, wires } from "./flow";
 import { outline } from "./outline";
+import { inSight } from "./sight";
 import { sizeOf } from "./sizes";
 import { leaving, walk } from "./walk";
 
@@ -61,6 +62,22 @@ test("from afar plain nodes and wires are one drawing each, without what stands 
   // Wires lead from the right border of one node to the left border of the next.
   expect(lines.match(/M[\d.]+,[\d.]+/g)).toHaveLength(2);
   expect(lines).toMatch(/^M216,\d+ C.* 300,\d+M516,/);
+});
+
+test("of a large graph the page has what is looked at, chosen or outermost, and the ends of its wires", () => {
+  const row = Array.from({ length: 12 }, (_, at) => ({ id: `n${at}`, type: "filter", x: 300 * at, y: 0 }));
+  const links = row.slice(1).map(({ id }, at) => ({ id: `e${at}`, source_id: `n${at}`, target_id: id }));
+  const long = { nodes: row, edges: links };
+  const all = {
+    nodes: boxes({ ...drawn, graph: long, selected: new Set(["n9"]), entry: "n7" }),
+    edges: wires(long, NOTHING.edges, undefined),
+  };
+  const ids = (area?: Parameters<typeof inSight>[1]) => {
+    const { nodes, edges } = inSight(all, area);
+    return [...nodes, ...edges].map(({ id }) => id).join(" ");
+  };
+  expect(ids()).toBe("n0 n7 n9 n11");
+  expect(ids({ left: 910, right: 920, top: 0, bottom: 9 })).toBe("n0 n2 n3 n4 n7 n9 n11 e2 e3");
 });
 
 test("text goes where there is no room for 9 px of it", () => {

@@ -44,8 +44,6 @@ export interface Pending extends Ending {
 interface Shared {
   readonly beside: Beside;
   readonly edit: Editing | undefined;
-  /** Whether there is so much of the graph that only what is in sight is drawn. */
-  readonly large: boolean;
   /** Where labels of edges are drawn; nothing before the picture is there, and where none can be read. */
   readonly labels: Element | undefined;
 }
@@ -53,6 +51,5 @@ interface Shared {
 export const CanvasContext = createContext<Shared>({
   beside: {},
   edit: undefined,
-  large: false,
   labels: undefined,
 });

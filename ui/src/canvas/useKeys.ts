@@ -8,6 +8,7 @@ import {
   type Ref,
   type RefObject,
 } from "react";
+import { flushSync } from "react-dom";
 import type { Graph } from "../editor/graph";
 import { NODE_HEIGHT, NODE_WIDTH, placeOf, type Place } from "../editor/layout";
 import type { Selection } from "./flow";
@@ -58,10 +59,11 @@ export function useKeys({ graph, root, selection, select, onOpen, onFind, handle
     [selected, last].find((id) => graph.nodes.some((node) => node.id === id)) ?? graph.nodes[0]?.id;
   const go = (to: Picked) => {
     const [kind, id] = "node" in to ? ["node", to.node] : ["edge", to.edge];
+    // Of a large graph it may come into the page only by being selected.
+    flushSync(() => select(only(to)));
     const found = root.current?.querySelector<HTMLElement | SVGElement>(
       `.react-flow__${kind}[data-id="${CSS.escape(id)}"]`,
     );
-    select(only(to));
     if ("node" in to) reveal(to.node);
     found?.focus({ preventScroll: true });
   };

@@ -6,10 +6,15 @@ import { placeOf } from "./layout";
 
 const SEEN_ONLY = ["x", "y"];
 
+/** Members are never changed, and most of them outlive a change of their document. */
+const written = new WeakMap<JsonObject, string>();
+
 /** What a member says, without where it stands in the picture. */
 function said(value: JsonObject): string {
-  const told = Object.entries(value).filter(([name]) => !SEEN_ONLY.includes(name));
-  return printExact(Object.fromEntries(told));
+  const isTold = ([name]: [string, unknown]) => !SEEN_ONLY.includes(name);
+  const found = written.get(value) ?? printExact(Object.fromEntries(Object.entries(value).filter(isTold)));
+  written.set(value, found);
+  return found;
 }
 
 function compare(what: string, before: readonly JsonObject[], after: readonly JsonObject[]): string[] {

@@ -13,9 +13,12 @@ export function count(value: number | null | undefined): string {
   return grouped(value);
 }
 
+/** Making one takes far longer than using it. */
+const GROUPS = new Intl.NumberFormat("en-US", { maximumFractionDigits: 0 });
+
 /** All digits, in groups: for what is copied or compared. */
 export function grouped(value: number | null | undefined): string {
-  return value == null ? "–" : value.toLocaleString("en-US", { maximumFractionDigits: 0 });
+  return value == null ? "–" : GROUPS.format(value);
 }
 
 function short(value: number): string {

@@ -1,9 +1,9 @@
 import "./editor.css";
 
 import { ActionIcon, Alert, Button, Tooltip } from "@mantine/core";
-import { useLocalStorage, useMediaQuery } from "@mantine/hooks";
+import { useCallbackRef, useDebouncedValue, useLocalStorage, useMediaQuery } from "@mantine/hooks";
 import { IconArrowBackUp, IconArrowForwardUp, IconMap, IconNote, IconSitemap } from "@tabler/icons-react";
-import { useCallback, useDeferredValue, useEffect, useMemo, useState, type DragEvent } from "react";
+import { useCallback, useEffect, useMemo, useState, type DragEvent } from "react";
 import type { Held } from "../../api/workflows";
 import { useMay } from "../../app/session";
 import { Canvas } from "../../canvas/Canvas";
@@ -34,6 +34,9 @@ import { useBench, type BenchState } from "./useBench";
 import { useEditorKeys } from "./useEditorKeys";
 import { problemsByNode, useFindings } from "./useFindings";
 import { useGraph } from "./useGraph";
+
+/** So long nothing has to change before the draft is compared with what is kept and published. */
+const SETTLING_MS = 150;
 
 /** Where a workflow is made: palette, picture, and beside it what is selected. */
 export function Bench({
@@ -78,7 +81,7 @@ export function Bench({
   );
 
   // What the head says of the draft may come a moment later than the picture; what is published may not.
-  const settled = useDeferredValue(document);
+  const [settled] = useDebouncedValue(document, SETTLING_MS);
   const compared = isPublishing ? document : settled;
   const mine = useMemo(() => printExact(compared), [compared]);
   const published = useMemo(() => {
@@ -95,6 +98,7 @@ export function Bench({
   );
 
   const { actions, search } = bench;
+  const addKind = useCallbackRef((kind: Kind) => void actions.add(kind, bench.spotFor(kind)));
   const isText = search.view === "text";
   const notes = document["notes"];
   const buttons = (
@@ -133,7 +137,7 @@ export function Bench({
         <Head
           session={session}
           held={held}
-          isDirty={mayEdit && mine !== kept.text}
+          isDirty={mayEdit && (compared !== document || mine !== kept.text)}
           changes={held && changes.length > 0 ? plural(changes.length, "change") : undefined}
           onChanges={() => setPublishing(true)}
         >
@@ -152,9 +156,7 @@ export function Bench({
         {!mayEdit && <Alert color="gray" p="xs" radius={0} title={text.readOnly} />}
         {held && <Newer session={session} held={held} />}
         <div className="bench-body">
-          {mayEdit && !isText && (
-            <Palette kinds={kinds} onAdd={(kind) => void actions.add(kind, bench.spotFor(kind))} />
-          )}
+          {mayEdit && !isText && <Palette kinds={kinds} onAdd={addKind} />}
           <main className="bench-middle" {...dropping(kinds, bench)}>
             {isText ? (
               <TextView key={bench.round} draft={session.draft} readOnly={!mayEdit} problems={problems} />

@@ -10,7 +10,7 @@ import {
 } from "@mantine/core";
 import { useHotkeys, useLocalStorage } from "@mantine/hooks";
 import { IconLayoutSidebarLeftCollapse, IconLayoutSidebarLeftExpand, IconSearch } from "@tabler/icons-react";
-import { useRef, useState } from "react";
+import { memo, useRef, useState } from "react";
 import { KindIcon } from "../../canvas/KindIcon";
 import { found, type Kind } from "../../editor/kinds";
 import { editorText, kindText } from "../../text/editor";
@@ -21,7 +21,13 @@ const text = editorText.tool;
 export const DRAGGED = "application/x-hermod-kind";
 
 /** What can be added: a click puts it behind what is selected, dragging puts it anywhere. */
-export function Palette({ kinds, onAdd }: { kinds: readonly Kind[]; onAdd: (kind: Kind) => void }) {
+export const Palette = memo(function Palette({
+  kinds,
+  onAdd,
+}: {
+  kinds: readonly Kind[];
+  onAdd: (kind: Kind) => void;
+}) {
   const [isOpen, setOpen] = useLocalStorage({ key: "hermod-palette", defaultValue: true });
   const [typed, setTyped] = useState("");
   const search = useRef<HTMLInputElement>(null);
@@ -82,7 +88,7 @@ export function Palette({ kinds, onAdd }: { kinds: readonly Kind[]; onAdd: (kind
       </ScrollArea>
     </section>
   );
-}
+});
 
 function Item({ kind, onAdd }: { kind: Kind; onAdd: (kind: Kind) => void }) {
   return (

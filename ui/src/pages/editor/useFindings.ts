@@ -1,5 +1,6 @@
 import { useDebouncedValue } from "@mantine/hooks";
 import { keepPreviousData, useQuery } from "@tanstack/react-query";
+import { useMemo } from "react";
 import type { ProblemAt } from "../../api/problem";
 import { validateBundle } from "../../api/workflows";
 import type { Graph } from "../../editor/graph";
@@ -12,9 +13,11 @@ const PAUSE_MS = 400;
 /** What is missing or wrong in a draft, by its place in the document. The node decides, as it will when it is published. */
 export function useFindings(document: JsonObject, enabled: boolean): readonly ProblemAt[] {
   const [settled] = useDebouncedValue(document, PAUSE_MS);
+  // A key is written out at each drawing, which takes a text much less time than a document.
+  const bundle = useMemo(() => printExact({ workflow: settled }), [settled]);
   const { data } = useQuery({
-    queryKey: ["findings", settled],
-    queryFn: () => validateBundle(printExact({ workflow: settled })),
+    queryKey: ["findings", bundle],
+    queryFn: () => validateBundle(bundle),
     enabled,
     placeholderData: keepPreviousData,
     select: ofDraft,

@@ -1,0 +1,70 @@
+import type { BoxNode, WireEdge } from "./flow";
+
+/** More nodes than a browser changes within a frame when all of them are elements of the page. */
+const MANY = 100;
+
+export const isLarge = (nodes: readonly unknown[]) => nodes.length > MANY;
+
+/** A part of the picture, in its own measure. */
+export interface Area {
+  readonly left: number;
+  readonly top: number;
+  readonly right: number;
+  readonly bottom: number;
+}
+
+/** Nodes and edges of a picture. */
+export interface Elements {
+  readonly nodes: BoxNode[];
+  readonly edges: WireEdge[];
+}
+
+const areaOf = ({ position: { x, y }, width = 0, height = 0 }: BoxNode): Area => ({
+  left: x,
+  top: y,
+  right: x + width,
+  bottom: y + height,
+});
+
+const around = (one: Area, other: Area): Area => ({
+  left: Math.min(one.left, other.left),
+  top: Math.min(one.top, other.top),
+  right: Math.max(one.right, other.right),
+  bottom: Math.max(one.bottom, other.bottom),
+});
+
+const meet = (one: Area, other: Area) =>
+  one.left <= other.right && other.left <= one.right && one.top <= other.bottom && other.top <= one.bottom;
+
+/** The nodes that lie farthest to each side: whoever shows them shows all. */
+function outermost(nodes: readonly BoxNode[]): BoxNode[] {
+  const least = (by: (node: BoxNode) => number) =>
+    nodes.reduce((best, node) => (by(node) < by(best) ? node : best));
+  return [1, -1].flatMap((sign) => [
+    least(({ position }) => sign * position.x),
+    least(({ position }) => sign * position.y),
+  ]);
+}
+
+/** What has to be in the page of a large graph: what touches an area, is selected or stands out, and where Tab leads. */
+export function inSight({ nodes, edges }: Elements, area: Area | undefined): Elements {
+  const areas = new Map(nodes.map((node) => [node.id, areaOf(node)]));
+  const touches = (from: string, to: string) => {
+    const [one, other] = [areas.get(from), areas.get(to)];
+    return area && one && other && meet(around(one, other), area);
+  };
+  const wires = edges.filter(
+    (edge) => edge.selected === true || Boolean(edge.className) || touches(edge.source, edge.target),
+  );
+  const needed = new Set([
+    ...wires.flatMap(({ source, target }) => [source, target]),
+    ...outermost(nodes).map(({ id }) => id),
+  ]);
+  const isWanted = ({ id, selected, data, domAttributes }: BoxNode) =>
+    needed.has(id) ||
+    selected === true ||
+    data.tone !== undefined ||
+    domAttributes?.tabIndex === 0 ||
+    touches(id, id);
+  return { nodes: nodes.filter(isWanted), edges: wires };
+}
