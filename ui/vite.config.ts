@@ -64,12 +64,12 @@ function packed(): Plugin {
  * a graph or the editor of texts, stays apart.
  */
 const SHARED = new RegExp(
-  "node_modules/(@mantine|@tabler|@tanstack/(?!(react-)?virtual)|lossless-json)/|/src/(api|app|format|forms|parts|status|text)/",
+  "node_modules/(@mantine|@tabler|@tanstack/(?!(react-)?virtual)|lossless-json)/|/src/(api|app|format|forms|parts|status|text)/(?![Dd]iff|ThreeWay|Conflict|FormDialog|people|alerts|audit|schemas|settings|logs|cluster|discovery)",
 );
 /** What only those need who fill a form in. */
 const FORMS = new RegExp(
-  "@mantine/core/.*/(TagsInput|Select|MultiSelect|Autocomplete|Combobox|Pill|PillsInput|NumberInput|NativeSelect|Switch)/" +
-    "|/src/forms/(containers|scalars|Field|schema|JsonText|ProgramField|Keys|NewId|suggest|placed|drafts)|/src/parts/(listing|bulk|labels/Tags(Field|Dialog))|/src/text/(editor|people|schemas|settings)",
+  "@mantine/core/.*/(TagsInput|Select|MultiSelect|Autocomplete|Combobox|Pill|PillsInput|NumberInput|NativeSelect|Switch|Pagination)/" +
+    "|/src/forms/(containers|scalars|Field|schema|JsonText|ProgramField|Keys|NewId|suggest|placed|drafts|Listing)|/src/parts/(listing|bulk|labels/Tags(Field|Dialog))|/src/text/(editor|people|schemas|settings)",
 );
 const groups = [
   { name: "frame", tags: ["$initial" as const] },
@@ -80,7 +80,7 @@ const groups = [
   // Of pages that lead to each other.
   {
     name: "pages",
-    test: /\/src\/pages\/(workflows?\/(?!copies)|dead-letters)/,
+    test: /\/src\/(pages\/(workflows?\/(?!copies|journey\/(Journey|Steps|Payload))|dead-letters\/letters)|canvas\/useEnds)/,
     minShareCount: 2,
     maxModuleSize: 50_000,
   },

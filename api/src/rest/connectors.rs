@@ -25,7 +25,7 @@ pub(crate) async fn read(shared: Arc<Shared>, call: Call) -> Result<Reply, Probl
     let found = all.find(|one| Some(one.direction) == side && one.kind == call.name("type"));
     found.map_or_else(
         || Err(missing("there is no such connector")),
-        |found| Ok(Reply::json(found)),
+        |found| Ok(Reply::long(&call, found)),
     )
 }
 

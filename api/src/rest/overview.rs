@@ -25,6 +25,19 @@ struct Said {
 
 // I9: a registry holds a bounded number of workflows.
 pub(crate) async fn overview(shared: Arc<Shared>, call: Call) -> Result<Reply, Problem> {
+    let overview = Overview {
+        data: if call.flag("names") {
+            Vec::new()
+        } else {
+            briefs(&shared).await?
+        },
+        sources: names(&shared, Kind::Source).await?,
+        sinks: names(&shared, Kind::Sink).await?,
+    };
+    Ok(Reply::long(&call, &overview))
+}
+
+async fn briefs(shared: &Shared) -> Result<Vec<WorkflowBrief>, Problem> {
     let workflows = shared.registry.all(Kind::Workflow).await?;
     let statuses = shared.platform.statuses_extended().await.into_iter();
     let mut statuses: HashMap<_, _> = statuses
@@ -40,12 +53,7 @@ pub(crate) async fn overview(shared: Arc<Shared>, call: Call) -> Result<Reply, P
             active,
         }
     });
-    let overview = Overview {
-        data: data.collect(),
-        sources: names(&shared, Kind::Source).await?,
-        sinks: names(&shared, Kind::Sink).await?,
-    };
-    Ok(Reply::long(&call, &overview))
+    Ok(data.collect())
 }
 
 /// Returns what people call the objects of a kind, by their ids.

@@ -252,7 +252,8 @@ const DISCARD: Parameter = flag("discard", "Whether messages that wait are given
 fn workflows() -> Vec<Route> {
     vec![
         route(get("/api/tags"), "readTags", VIEWER, "Lists the tags of workflows, sources and sinks, with how many bear each", json::<Tags>(), by!(label::read_tags)),
-        route(get("/api/overview"), "getOverview", VIEWER, "Says of all workflows at once how they are", json::<Overview>(), by!(overview::overview)),
+        route(get("/api/overview"), "getOverview", VIEWER, "Says of all workflows at once how they are", json::<Overview>(), by!(overview::overview))
+            .query(&[flag("names", "Only what sources and sinks are called, and no workflow")]),
         route(get("/api/workflows"), "listWorkflows", VIEWER, "Lists workflows", json::<Page<WorkflowView>>(), by!(workflow::list)).query(PAGE).query(OF_WORKFLOWS),
         route(post("/api/workflows"), "createWorkflow", EDITOR, "Makes a workflow", made::<WorkflowView>(), by!(workflow::create))
             .takes::<WorkflowDraft>().query(&[MESSAGE]).etag().refuses(&[404, 409]),

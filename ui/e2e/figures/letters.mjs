@@ -41,7 +41,7 @@ export async function letters(report, browser) {
     await ask(page, "POST", "/api/workflows/import", bundle);
     await ask(page, "POST", "/api/workflows/checked/start");
     await until(page, "checked", (status) => status.dead_letters === COUNT, 600_000);
-    const found = { all: [], one: [] };
+    const found = { all: [], one: [], cause: [] };
     for (let run = 0; run < runs; run += 1) {
       found.all.push(await timed(page, () => page.goto("/dead-letters"), "does not fit"));
       found.one.push(
@@ -51,10 +51,16 @@ export async function letters(report, browser) {
           `${COUNT.toLocaleString("en")} matching`,
         ),
       );
+      const listed = `${COUNT.toLocaleString("en")} matching`;
+      found.cause.push(
+        await timed(page, () => page.goto("/dead-letters?workflow=checked&origin=check"), listed),
+      );
     }
     const name = `${COUNT} dead letters`;
+    report.add(name, "causes, the first time", "ms", found.all[0], 1000);
     report.add(name, "causes, usable after", "ms", found.all, 1000);
     report.add(name, "list, usable after", "ms", found.one, 1000);
+    report.add(name, "list of a cause, usable after", "ms", found.cause, 1000);
     await page.context().close();
   } finally {
     await node.stop();

@@ -11,3 +11,9 @@ export const overviewQuery = queryOptions({
   // How they are is streamed; which there are is asked now and then.
   refetchInterval: 15_000,
 });
+
+/** What sources and sinks are called, for pages that do not show all workflows. */
+export const namesQuery = queryOptions({
+  queryKey: ["workflows", "names"],
+  queryFn: () => data(api.GET("/api/overview", { params: { query: { names: true } } })),
+});

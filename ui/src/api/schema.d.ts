@@ -9914,7 +9914,10 @@ export interface operations {
     };
     getOverview: {
         parameters: {
-            query?: never;
+            query?: {
+                /** @description Only what sources and sinks are called, and no workflow */
+                names?: boolean;
+            };
             header?: never;
             path?: never;
             cookie?: never;

@@ -1,6 +1,6 @@
-import { useQuery } from "@tanstack/react-query";
+import { useQuery, useQueryClient } from "@tanstack/react-query";
 import { useCallback } from "react";
-import { overviewQuery } from "../api/overview";
+import { namesQuery, overviewQuery } from "../api/overview";
 
 /** What people call a source or sink: the name that it was given, else its id. */
 export type NameOf = (at: string, id: string) => string;
@@ -9,7 +9,12 @@ export type NameOf = (at: string, id: string) => string;
 const FRESH_MS = 60_000;
 
 export function useNameOf(): NameOf {
-  const { data } = useQuery({ ...overviewQuery, refetchInterval: false, staleTime: FRESH_MS });
+  const hasAll = useQueryClient().getQueryState(overviewQuery.queryKey) !== undefined;
+  const { data } = useQuery({
+    ...(hasAll ? overviewQuery : namesQuery),
+    refetchInterval: false,
+    staleTime: FRESH_MS,
+  });
   return useCallback(
     (at, id) => (at === "sink" ? data?.sinks : at === "source" ? data?.sources : undefined)?.[id] ?? id,
     [data],

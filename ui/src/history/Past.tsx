@@ -3,6 +3,7 @@ import { useQuery } from "@tanstack/react-query";
 import { useNavigate, useSearch } from "@tanstack/react-router";
 import { lazy, Suspense } from "react";
 import { historyQuery, RANGES, timelineQuery, type Range, type Whose } from "../api/history";
+import { InView } from "../parts/InView";
 import { Loaded } from "../parts/Loaded";
 import { historyText as text } from "../text/history";
 import { begun } from "./curves";
@@ -11,6 +12,9 @@ import type { PastSearch } from "./range";
 import { Timeline } from "./Timeline";
 
 const Charts = lazy(() => import("./Charts").then((module) => ({ default: module.Charts })));
+
+/** What a row of charts takes, in pixels. */
+const CHARTS_HEIGHT = 140;
 
 /** Which past is looked at: it stands in the address of whichever page. */
 export function usePast(standard: Range) {
@@ -41,8 +45,15 @@ export function Ranges({ range, onChange }: { range: Range; onChange: (range: Ra
   );
 }
 
+interface Props {
+  readonly whose: Whose;
+  readonly standard?: Range;
+  /** It stands far down its page: charts are loaded once somebody has come there. */
+  readonly isBelow?: boolean;
+}
+
 /** What something has done, and what has happened meanwhile: the answer to why it broke is mostly here. */
-export function Past({ whose, standard = "1h" }: { whose: Whose; standard?: Range }) {
+export function Past({ whose, standard = "1h", isBelow = false }: Props) {
   const { range, atMs, setRange, pick } = usePast(standard);
   const history = useQuery(historyQuery(whose, range));
   const timeline = useQuery(timelineQuery(whose.workflow, range));
@@ -58,9 +69,11 @@ export function Past({ whose, standard = "1h" }: { whose: Whose; standard?: Rang
       </Group>
       <Loaded query={history}>
         {(found) => (
-          <Suspense fallback={<Text size="sm">&nbsp;</Text>}>
-            <Charts history={begun(found)} events={events} onPick={pick} />
-          </Suspense>
+          <InView height={CHARTS_HEIGHT} isWanted={!isBelow}>
+            <Suspense fallback={<Text size="sm">&nbsp;</Text>}>
+              <Charts history={begun(found)} events={events} onPick={pick} />
+            </Suspense>
+          </InView>
         )}
       </Loaded>
       {atMs !== undefined && (

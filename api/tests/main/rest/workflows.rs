@@ -328,4 +328,8 @@ async fn the_overview_says_of_all_workflows_how_they_are_without_their_documents
         (&all["sources"], &all["sinks"]),
         (&json!({}), &json!({"lake": "Big orders"}))
     );
+    assert_eq!(
+        desk.get(&ann, "/api/overview?names=true").await.json(),
+        json!({"data": [], "sources": {}, "sinks": {"lake": "Big orders"}})
+    );
 }

@@ -10,12 +10,11 @@ import { graphOf } from "../../editor/graph";
 import { isObject, parseExact } from "../../format/exact";
 import { span } from "../../format/time";
 import { Past } from "../../history/Past";
-import { InView } from "../../parts/InView";
 import { Loading } from "../../parts/Loaded";
 import { liveText } from "../../text/live";
-import { Beside } from "./Beside";
 import type { Path } from "./journey/path";
 import classes from "./live.module.css";
+import { Frame } from "./picture/Frame";
 import { GraphTable } from "./picture/GraphTable";
 import { Feed, useValuesStore } from "./picture/useValues";
 import type { WorkflowSearch } from "./search";
@@ -23,12 +22,10 @@ import { Sinks } from "./Sinks";
 import { useGo } from "./useGo";
 
 const Picture = lazy(() => import("./picture/Picture").then((module) => ({ default: module.Picture })));
+const Beside = lazy(() => import("./Beside").then((module) => ({ default: module.Beside })));
 const NoteList = lazy(() => import("../../canvas/NoteList").then((module) => ({ default: module.NoteList })));
 
 const text = liveText.picture;
-
-/** What the figures of the past take, in pixels. */
-const PAST_HEIGHT = 480;
 
 /** The graph of the version that runs, or of the saved one where none does. */
 function useRunning({ view, document }: Held) {
@@ -97,25 +94,29 @@ export function Live({
               <Suspense>{notes !== undefined && <NoteList notes={notes} title={text.notes} />}</Suspense>
             </Stack>
           ) : (
-            <Suspense fallback={<Loading />}>
-              <Picture
-                graph={graph}
-                store={store}
-                selected={selected}
-                path={path}
-                onOpen={open}
-                notes={notes}
-              />
-            </Suspense>
+            <Frame graph={graph}>
+              <Suspense fallback={<Loading />}>
+                <Picture
+                  graph={graph}
+                  store={store}
+                  selected={selected}
+                  path={path}
+                  onOpen={open}
+                  notes={notes}
+                />
+              </Suspense>
+            </Frame>
           )}
-          <Beside id={id} graph={graph} store={store} search={search} onPath={setPath} />
+          <Suspense>
+            {(selected ?? search.journey ?? search.message) !== undefined && (
+              <Beside id={id} graph={graph} store={store} search={search} onPath={setPath} />
+            )}
+          </Suspense>
         </div>
       </section>
       {children}
       <Sinks workflow={held.view} />
-      <InView height={PAST_HEIGHT} isWanted={search.at !== undefined}>
-        <Past whose={{ workflow: id }} />
-      </InView>
+      <Past whose={{ workflow: id }} isBelow={search.at === undefined} />
     </Stack>
   );
 }

@@ -8,16 +8,12 @@ import type { Json } from "../../../format/exact";
 import { liveText } from "../../../text/live";
 import type { Path } from "../journey/path";
 import { LIVE } from "./beside";
-import classes from "./picture.module.css";
 import { ValuesProvider } from "./useValues";
 import type { Values } from "./values";
 
 const NotePapers = lazy(() =>
   import("../../../canvas/NotePapers").then((module) => ({ default: module.NotePapers })),
 );
-
-/** A graph of so few nodes needs no tall picture. */
-const SMALL = 4;
 
 /** Who stands out, as a text: it changes only when somebody begins or ceases to. */
 function tones(values: Values): string {
@@ -66,23 +62,21 @@ export function Picture({
   );
   return (
     <ValuesProvider value={store}>
-      <div className={classes["frame"]} data-small={graph.nodes.length <= SMALL || undefined}>
-        <Canvas
-          graph={graph}
-          label={liveText.picture.title}
-          beside={LIVE}
-          selection={selection}
-          nodeTone={nodeTone}
-          {...(edgeTone ? { edgeTone } : {})}
-          onOpen={onOpen}
-        >
-          {notes !== undefined && (
-            <Suspense>
-              <NotePapers notes={notes} />
-            </Suspense>
-          )}
-        </Canvas>
-      </div>
+      <Canvas
+        graph={graph}
+        label={liveText.picture.title}
+        beside={LIVE}
+        selection={selection}
+        nodeTone={nodeTone}
+        {...(edgeTone ? { edgeTone } : {})}
+        onOpen={onOpen}
+      >
+        {notes !== undefined && (
+          <Suspense>
+            <NotePapers notes={notes} />
+          </Suspense>
+        )}
+      </Canvas>
     </ValuesProvider>
   );
 }
