@@ -55,6 +55,7 @@ const all = (letter) => [
   ["/workflows", button("New workflow"), menu],
   ["/workflows", button("New workflow"), item(/Webhook → file/), dialog],
   ["/workflows", button("New workflow"), item(/Database → database/), dialog],
+  ["/workflows", button("New workflow"), item(/Broker → database/), button("Other settings"), dialog],
   ["/workflows", button("More for clicks"), menu],
   ["/workflows", button("More for returns"), item("Delete"), dialog],
   ["/workflows", button("Start returns"), dialog],

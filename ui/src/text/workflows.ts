@@ -31,21 +31,59 @@ export const workflowText = {
     made: (id: string) => `${id} was made and started`,
     notStarted: (id: string) => `${id} was made, but it could not be started:`,
     open: "Open it",
-    databaseDatabase: {
-      title: "Database → database",
-      hint: "Copies tables into another database, and then follows every change of them.",
-    },
-    databaseFile: {
-      title: "Database → file",
-      hint: "The rows of tables, and then every change, as lines of JSON.",
-    },
-    databaseSearch: {
-      title: "Database → search index",
-      hint: "The rows of tables, and then every change, become documents of Elasticsearch or OpenSearch: an index for each table.",
-    },
-    databaseWebhook: {
-      title: "Database → web service",
-      hint: "The rows of tables, and then every change, are sent on: one POST each.",
+    copies: {
+      databaseDatabase: {
+        title: "Database → database",
+        hint: "Copies tables into another database, and then follows every change of them.",
+      },
+      databaseFile: {
+        title: "Database → file",
+        hint: "The rows of tables, and then every change, as lines of JSON.",
+      },
+      databaseSearch: {
+        title: "Database → search index",
+        hint: "The rows of tables, and then every change, become documents of Elasticsearch or OpenSearch: an index for each table.",
+      },
+      databaseWebhook: {
+        title: "Database → web service",
+        hint: "The rows of tables, and then every change, are sent on: one POST each.",
+      },
+      databaseBroker: {
+        title: "Database → broker",
+        hint: "The rows of tables, and then every change, go to Kafka, NATS, Redis, RabbitMQ or MQTT.",
+      },
+      databaseMongodb: {
+        title: "Database → MongoDB",
+        hint: "Keeps a collection equal to each table: first the rows that are there, then every change.",
+      },
+      webhookDatabase: {
+        title: "Webhook → database",
+        hint: "Each HTTP POST of JSON becomes a row. The table is made if it is missing.",
+      },
+      webhookBroker: {
+        title: "Webhook → broker",
+        hint: "Each HTTP POST goes to Kafka, NATS, Redis, RabbitMQ or MQTT.",
+      },
+      webhookBucket: {
+        title: "Webhook → bucket",
+        hint: "What is posted is gathered in objects of S3, Google Cloud Storage or Azure: a folder for each day.",
+      },
+      brokerDatabase: {
+        title: "Broker → database",
+        hint: "Each message of Kafka, NATS, Redis, RabbitMQ or MQTT becomes a row.",
+      },
+      brokerFile: {
+        title: "Broker → file",
+        hint: "Each message of Kafka, NATS, Redis, RabbitMQ or MQTT becomes a line.",
+      },
+      serviceDatabase: {
+        title: "Web service → database",
+        hint: "Asks a web service for its records again and again, and keeps them in a table.",
+      },
+      csvDatabase: {
+        title: "CSV file → database",
+        hint: "Reads a file on the node once; each of its rows becomes a row of a table.",
+      },
     },
     from: "Read from",
     to: "Write to",
@@ -59,15 +97,22 @@ export const workflowText = {
       password: "Password",
       dbname: "Database",
       tables: "Tables",
+      table: "Table",
       path: "File of the database",
+      "webhook.path": "Path",
+      local_path: "File or folder",
+      addr: "Address of the server",
       filename: "File",
       url: "Address of the service",
     } as Readonly<Record<string, string>>,
     targetTables: "Each table gets one of the same name there; what is missing is made.",
+    rest: "Other settings",
+    notBuilt: (kind: string) =>
+      `This node is built without the connector ${kind}; the manual says how to build it in.`,
     check: "Check and start",
     anyway: "Start as it is",
     needs: {
-      source: "What the source database says",
+      source: "What the source says",
       sink: "What the target says",
     },
     mend: "This has to be mended first",
@@ -83,6 +128,10 @@ export const workflowText = {
     generatorStdout: {
       title: "Generator → standard output",
       hint: "Ten made-up messages a second, printed by the node: to see that it works.",
+    },
+    generatorBrowser: {
+      title: "Generator → browsers",
+      hint: "Ten made-up messages a second as server-sent events, at /streams/sse?stream= and the workflow's id.",
     },
     webhookHttp: {
       title: "Webhook → HTTP",

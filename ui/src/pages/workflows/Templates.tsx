@@ -44,8 +44,8 @@ export function Templates({ onChoose }: { onChoose: (template: Template | CopyTe
     </Card>
   );
   return (
-    <SimpleGrid cols={{ base: 1, sm: 2 }} w="100%" maw={720}>
-      {[...COPIES, ...TEMPLATES].map((each) => card(each.key, each.title, each.hint, () => onChoose(each)))}
+    <SimpleGrid cols={{ base: 1, sm: 2, lg: 3 }} w="100%" maw={1080}>
+      {[...TEMPLATES, ...COPIES].map((each) => card(each.key, each.title, each.hint, () => onChoose(each)))}
       {card(
         "scratch",
         workflowText.scratch,

@@ -65,7 +65,7 @@ export function WorkflowsPage() {
         <Begun />
       </Listing>
       {template &&
-        ("sinks" in template ? (
+        ("sink" in template ? (
           <CopyDialog template={template} taken={taken} onClose={close} />
         ) : (
           <TemplateDialog template={template} taken={taken} onClose={close} />
@@ -82,7 +82,7 @@ function Create({ onChoose }: { onChoose: (template: Template | CopyTemplate) =>
         <Button rightSection={<IconChevronDown size={16} aria-hidden />}>{text.create}</Button>
       </Menu.Target>
       <Menu.Dropdown>
-        {[...COPIES, ...TEMPLATES].map((each) => (
+        {[...TEMPLATES, ...COPIES].map((each) => (
           <ActionItem key={each.key} operation="importBundle" onClick={() => onChoose(each)}>
             {each.title}
           </ActionItem>

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { TEMPLATES } from "./catalog";
-import { COPIES, copyBundle } from "./copies/templates";
+import { COPIES, copyBundle, filled } from "./copies/templates";
 
 test("a template names what it makes after itself, and its graph holds together", () => {
   for (const template of TEMPLATES) {
@@ -22,18 +22,24 @@ test("a template names what it makes after itself, and its graph holds together"
   }
 });
 
-test("a copy begins with what people said, and a file tells which table each line is of", () => {
-  for (const template of COPIES) {
-    const given = template.given("mine");
-    const [sink = ""] = template.sinks;
+test("a copy begins with what people said, and changes of a database tell which table they are of", () => {
+  for (const template of COPIES.filter(({ key }) => key.startsWith("database"))) {
+    const [type = ""] = template.sink.kinds;
+    const sink = filled({ type }, template.sink, "mine");
     const source = { type: "postgres_cdc", config: { host: "db", tables: ["public.orders"] } };
-    const made = copyBundle({ id: "mine", name: "mine" }, source, { type: sink, config: given });
-    expect(made).toMatchObject({
+    expect(copyBundle({ id: "mine", name: "mine" }, source, sink)).toMatchObject({
       workflow: { id: "mine" },
       sources: [{ id: "mine-in", ...source }],
-      sinks: [{ id: "mine-out", type: sink }],
+      sinks: [{ id: "mine-out", type }],
     });
     // A document is the row alone.
-    expect(given["format"]).toBe(["postgres", "elasticsearch"].includes(sink) ? undefined : "json");
+    const isDocument = ["postgres", "elasticsearch", "mongodb"].includes(type);
+    expect(sink.config["format"]).toBe(isDocument ? undefined : "json");
   }
+});
+
+test("what a template has filled in can be taken out", () => {
+  const choice = { kinds: ["postgres"], given: () => ({ table: "orders" }) };
+  expect(filled({ type: "postgres" }, choice, "mine").config).toEqual({ table: "orders" });
+  expect(filled({ type: "postgres", config: {} }, choice, "mine").config).toEqual({});
 });

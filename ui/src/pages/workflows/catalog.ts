@@ -4,7 +4,7 @@ const words = workflowText.template;
 
 /** A workflow that works as it is. */
 export interface Template {
-  readonly key: "webhookFile" | "generatorStdout" | "webhookHttp";
+  readonly key: "webhookFile" | "generatorStdout" | "generatorBrowser" | "webhookHttp";
   readonly title: string;
   readonly hint: string;
   /** How its workflow is called if nobody says otherwise. */
@@ -79,6 +79,13 @@ export const TEMPLATES: readonly Template[] = [
     hint: words.generatorStdout.hint,
     name: "generator-to-stdout",
     bundle: (workflow) => bundle(workflow, { type: "generator", config: {} }, { type: "stdout", config: {} }),
+  },
+  {
+    key: "generatorBrowser",
+    ...words.generatorBrowser,
+    name: "generator-to-browser",
+    bundle: (workflow) =>
+      bundle(workflow, { type: "generator", config: {} }, { type: "sse", config: { stream: workflow.id } }),
   },
   {
     key: "webhookHttp",

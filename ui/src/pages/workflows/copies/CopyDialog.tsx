@@ -18,7 +18,7 @@ import { text as base } from "../../../text/en";
 import { workflowText } from "../../../text/workflows";
 import { EndForm } from "./EndForm";
 import { Needed, isNeeded } from "./Needed";
-import { copyBundle, SOURCES, type CopyTemplate, type End } from "./templates";
+import { copyBundle, filled, type Choice, type Chosen, type CopyTemplate, type End } from "./templates";
 
 const text = workflowText.template;
 
@@ -53,9 +53,14 @@ export function CopyDialog({
   const { data: connectors = [], isPending } = useQuery(connectorsQuery);
   const [name, setName] = useState(() => freeId(taken, template.name));
   const id = idOf(name) || template.name;
-  const [source, setSource] = useState<End>({ type: SOURCES[0] ?? "", config: {} });
-  const [typed, setSink] = useState<End>({ type: template.sinks[0] ?? "", config: {} });
-  const sink: End = { ...typed, config: { ...template.given(id), ...typed.config } };
+  const [from, setSource] = useState<Chosen>();
+  const [to, setSink] = useState<Chosen>();
+  /** The first kind that this node has. */
+  const usual = ({ kinds }: Choice): Chosen => ({
+    type: kinds.find((kind) => connectors.some(({ type }) => type === kind)) ?? kinds[0] ?? "",
+  });
+  const source = filled(from ?? usual(template.source), template.source, id);
+  const sink = filled(to ?? usual(template.sink), template.sink, id);
   const whole = printExact(copyBundle({ id, name: name.trim() || id }, source, sink));
   const check = useMutation({
     mutationFn: async (): Promise<Checked> => {
@@ -68,11 +73,11 @@ export function CopyDialog({
           return undefined;
         }
       };
-      const [from, to] = await Promise.all([ask("sources", source), ask("sinks", sink)]);
-      return { source: from, sink: to, refused, of: whole };
+      const probes = await Promise.all([ask("sources", source), ask("sinks", sink)]);
+      return { source: probes[0], sink: probes[1], refused, of: whole };
     },
-    onSuccess: ({ source: from, sink: to }) => {
-      if (from && to && !isNeeded(from) && !isNeeded(to)) make.mutate();
+    onSuccess: (found) => {
+      if ([found.source, found.sink].every((probe) => probe && !isNeeded(probe))) make.mutate();
     },
   });
   const make = useMutation({
@@ -132,7 +137,7 @@ export function CopyDialog({
           <EndForm
             title={text.from}
             side="sources"
-            kinds={SOURCES}
+            choice={template.source}
             connectors={connectors}
             problems={problems}
             value={source}
@@ -141,7 +146,7 @@ export function CopyDialog({
           <EndForm
             title={text.to}
             side="sinks"
-            kinds={template.sinks}
+            choice={template.sink}
             connectors={connectors}
             problems={problems}
             value={sink}
@@ -153,7 +158,7 @@ export function CopyDialog({
             .map(({ side, error }) => (
               <Failure key={side} error={error} />
             ))}
-          {checked?.source && checked.sink && !made && (
+          {checked?.source && checked.sink && !made && [checked.source, checked.sink].some(isNeeded) && (
             <Needed source={checked.source} sink={checked.sink} isNext />
           )}
           {make.error && <Failure error={make.error} />}

@@ -1,4 +1,5 @@
-import { Box, Fieldset, NativeSelect, SimpleGrid, Stack, Text } from "@mantine/core";
+import { Box, Button, Fieldset, NativeSelect, SimpleGrid, Stack, Text } from "@mantine/core";
+import { useDisclosure } from "@mantine/hooks";
 import type { Connector, Side } from "../../../api/connections";
 import type { ProblemAt } from "../../../api/problem";
 import { databaseFields } from "../../../databases/fields";
@@ -7,8 +8,9 @@ import { withMember, type Schema } from "../../../forms/schema";
 import { member } from "../../../format/exact";
 import { below } from "../../../format/place";
 import { workflowText } from "../../../text/workflows";
+import { askedFor } from "./asked";
 import { HostField } from "./HostField";
-import { askedFor, type End } from "./templates";
+import type { Choice, Chosen, End } from "./templates";
 
 const text = workflowText.template;
 
@@ -16,7 +18,7 @@ const text = workflowText.template;
 export function EndForm({
   title,
   side,
-  kinds,
+  choice,
   connectors,
   problems,
   value,
@@ -24,17 +26,18 @@ export function EndForm({
 }: {
   title: string;
   side: Side;
-  kinds: readonly string[];
+  choice: Choice;
   connectors: readonly Connector[];
   problems: readonly ProblemAt[];
   value: End;
-  onChange: (next: End) => void;
+  onChange: (next: Chosen) => void;
 }) {
-  const ours = kinds.flatMap(
+  const [isOpen, { toggle }] = useDisclosure(false);
+  const ours = choice.kinds.flatMap(
     (kind) => connectors.find((each) => `${each.direction}s` === side && each.type === kind) ?? [],
   );
   const connector = ours.find((each) => each.type === value.type);
-  if (!connector) return null;
+  if (!connector) return <Text role="alert">{text.notBuilt(value.type)}</Text>;
   // Pointers are the ids of fields, and both ends have a host.
   const pointer = `/${side}/config`;
   const own: Form["own"] = {
@@ -47,12 +50,15 @@ export function EndForm({
       />
     ),
   };
-  const { short, long, needed } = askedFor(connector);
+  const { short, long, rest, needed } = askedFor(connector, choice.asked);
+  const isWrong = ([name]: (typeof rest)[number]) =>
+    problems.some((problem) => `${problem.pointer}/`.startsWith(`${below(pointer, name)}/`));
+  const showsRest = isOpen || rest.some(isWrong);
   const field = (name: string, schema: Schema) => (
     <Field
       key={name}
       schema={schema}
-      label={text.asked[name] ?? name}
+      label={text.asked[`${connector.type}.${name}`] ?? text.asked[name] ?? name}
       pointer={below(pointer, name)}
       value={member(value.config, name)}
       onChange={(next) => onChange({ ...value, config: withMember(value.config, name, next) })}
@@ -60,34 +66,42 @@ export function EndForm({
     />
   );
   const others = long.map(([name, schema]) => field(name, schema));
+  const kind = (
+    <NativeSelect
+      label={text.kind}
+      value={value.type}
+      onChange={(event) => onChange({ type: event.currentTarget.value })}
+      data={ours.map((each) => ({ value: each.type, label: each.title }))}
+    />
+  );
   // Where it is comes first, and then who asks.
   const isPlaced = short.some(([name]) => name === "host");
   return (
     <Fieldset legend={title} p="sm">
       <FormContext value={{ root: connector.schema as Schema, problems, readOnly: false, own }}>
         <Stack gap="sm" key={connector.type}>
+          {ours.length > 1 && !isPlaced && kind}
           {!isPlaced && others}
-          {(ours.length > 1 || short.length > 0) && (
+          {short.length > 0 && (
             <SimpleGrid cols={{ base: 1, sm: 2 }} spacing="sm" verticalSpacing="sm">
-              {ours.length > 1 && (
-                <NativeSelect
-                  label={text.kind}
-                  value={value.type}
-                  onChange={(event) => onChange({ type: event.currentTarget.value, config: {} })}
-                  data={ours.map((each) => ({ value: each.type, label: each.title }))}
-                />
-              )}
+              {ours.length > 1 && isPlaced && kind}
               {short.map(([name, schema]) => (
                 <Box key={name}>{field(name, schema)}</Box>
               ))}
             </SimpleGrid>
           )}
           {isPlaced && others}
-          {side === "sinks" && ours.length > 1 && (
+          {rest.some(([name]) => name === "table") && (
             <Text size="xs" c="dimmed">
               {text.targetTables}
             </Text>
           )}
+          <div>
+            <Button size="compact-sm" variant="subtle" aria-expanded={showsRest} onClick={toggle}>
+              {text.rest}
+            </Button>
+          </div>
+          {showsRest && rest.map(([name, schema]) => field(name, schema))}
         </Stack>
       </FormContext>
     </Fieldset>

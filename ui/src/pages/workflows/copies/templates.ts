@@ -1,77 +1,82 @@
-import type { Connector } from "../../../api/connections";
-import type { Schema } from "../../../forms/schema";
 import type { Json, JsonObject } from "../../../format/exact";
-import { omit } from "../../../format/omit";
 import { workflowText } from "../../../text/workflows";
 import { bundle, type Named } from "../catalog";
 
 const words = workflowText.template;
 
-/** A workflow that begins with the tables of a database. */
+/** What one end of a template may be. */
+export interface Choice {
+  /** Kinds of sources or of sinks, the usual one first. */
+  readonly kinds: readonly string[];
+  /** What is filled in already; `id` is that of the workflow. */
+  readonly given?: (id: string) => JsonObject;
+  /** Fields that are asked for beside the usual ones of its kind. */
+  readonly asked?: readonly string[];
+}
+
+/** A workflow from one system to another, whose ends are filled in and checked. */
 export interface CopyTemplate {
-  readonly key: "databaseDatabase" | "databaseSearch" | "databaseFile" | "databaseWebhook";
+  readonly key: string;
   readonly title: string;
   readonly hint: string;
   readonly name: string;
-  /** Kinds of sinks that it may write to, the usual one first. */
-  readonly sinks: readonly string[];
-  /** What the sink is told beside what people say; `id` is that of the workflow. */
-  readonly given: (id: string) => JsonObject;
+  readonly source: Choice;
+  readonly sink: Choice;
 }
 
-/** Kinds of sources that read a database with its changes, the usual one first. */
-export const SOURCES: readonly string[] = ["postgres_cdc", "mysql_cdc"];
+const DATABASES = ["postgres", "mysql", "sqlite", "yugabyte"];
+const BROKERS = ["kafka", "nats", "redis", "rabbitmq_queue", "mqtt"];
+
+const CHANGES: Choice = { kinds: ["postgres_cdc", "mysql_cdc"] };
+const WEBHOOK: Choice = { kinds: ["webhook"], given: (path) => ({ path }), asked: ["secret"] };
+const BROKER: Choice = { kinds: BROKERS };
+/** For messages that come from no table. */
+const TABLE: Choice = {
+  kinds: DATABASES,
+  given: (id) => ({ table: id.replaceAll("-", "_") }),
+  asked: ["table"],
+};
+/** The whole message: it has to say which table it is of, and what was done. */
+const WHOLE = { format: "json" };
+
+const fileOf = (id: string) => ({ filename: `data/${id}.ndjson` });
+
+function copy(key: keyof typeof words.copies, name: string, source: Choice, sink: Choice): CopyTemplate {
+  return { key, ...words.copies[key], name, source, sink };
+}
 
 export const COPIES: readonly CopyTemplate[] = [
-  {
-    key: "databaseDatabase",
-    ...words.databaseDatabase,
-    name: "database-to-database",
-    sinks: ["postgres", "mysql", "sqlite", "yugabyte"],
-    given: () => ({}),
-  },
-  {
-    key: "databaseSearch",
-    ...words.databaseSearch,
-    name: "database-to-search",
-    sinks: ["elasticsearch"],
+  copy("databaseDatabase", "database-to-database", CHANGES, { kinds: DATABASES }),
+  copy("databaseSearch", "database-to-search", CHANGES, {
+    kinds: ["elasticsearch"],
     given: () => ({ index: "{table}" }),
-  },
-  {
-    key: "databaseFile",
-    ...words.databaseFile,
-    name: "database-to-files",
-    sinks: ["file"],
-    // The whole message: a line has to say which table it is of, and what was done.
-    given: (id) => ({ filename: `data/${id}.ndjson`, format: "json" }),
-  },
-  {
-    key: "databaseWebhook",
-    ...words.databaseWebhook,
-    name: "database-to-webhook",
-    sinks: ["http"],
-    given: () => ({ format: "json" }),
-  },
+  }),
+  copy("databaseFile", "database-to-files", CHANGES, {
+    kinds: ["file"],
+    given: (id) => ({ ...fileOf(id), ...WHOLE }),
+  }),
+  copy("databaseWebhook", "database-to-webhook", CHANGES, { kinds: ["http"], given: () => WHOLE }),
+  copy("databaseBroker", "database-to-broker", CHANGES, { kinds: BROKERS, given: () => WHOLE }),
+  copy("databaseMongodb", "database-to-mongodb", CHANGES, {
+    kinds: ["mongodb"],
+    given: () => ({ collection: "{table}" }),
+  }),
+  copy("webhookDatabase", "webhook-to-database", WEBHOOK, TABLE),
+  copy("webhookBroker", "webhook-to-broker", WEBHOOK, BROKER),
+  copy("webhookBucket", "webhook-to-bucket", WEBHOOK, {
+    kinds: ["s3", "gcs", "azure_blob"],
+    given: () => ({ key_prefix: "dt={yyyy-MM-dd}/" }),
+  }),
+  copy("brokerDatabase", "broker-to-database", BROKER, TABLE),
+  copy("brokerFile", "broker-to-file", BROKER, { kinds: ["file"], given: fileOf }),
+  copy("serviceDatabase", "service-to-database", { kinds: ["http"], asked: ["data_path", "id"] }, TABLE),
+  copy(
+    "csvDatabase",
+    "csv-to-database",
+    { kinds: ["file"], given: () => ({ format: "csv", mode: "once" }) },
+    TABLE,
+  ),
 ];
-
-/** What somebody has to say before it can run; the rest can wait for the pages of source and sink. */
-const SHORT = ["host", "port", "dbname", "user", "username", "password"];
-const LONG = { source: ["tables"], sink: ["path", "filename", "url"] } as const;
-
-type Fields = readonly (readonly [string, Schema])[];
-
-/** The fields of a connector that a template asks for: short ones, whose names say all, and others. */
-export function askedFor({ direction, schema }: Pick<Connector, "direction" | "schema">) {
-  const { properties = {}, required = [] } = schema as Schema;
-  const of = (names: readonly string[]): Fields =>
-    names.flatMap((name) => (properties[name] ? [[name, properties[name]] as const] : []));
-  const short: Fields = of(SHORT).map(([name, each]) => [name, omit(each, "description")]);
-  // What can stand in a list of tables beside their names is told on the source's page.
-  const long: Fields = of(LONG[direction]).map(([name, each]) =>
-    name === "tables" ? [name, omit(each, "description")] : [name, each],
-  );
-  return { short, long, needed: ["host", ...required] };
-}
 
 /** An end of the workflow as it was filled in. */
 export interface End {
@@ -82,3 +87,16 @@ export interface End {
 /** The bundle that is made of what was said. */
 export const copyBundle = (workflow: Named, source: End, sink: End): Json =>
   bundle(workflow, { ...source }, { ...sink });
+
+/** An end of which at least the kind is chosen. */
+export interface Chosen {
+  readonly type: string;
+  /** Absent until somebody has changed something of it. */
+  readonly config?: JsonObject;
+}
+
+/** An end as it stands: as its template fills it in, or as it was changed. */
+export const filled = ({ type, config }: Chosen, { given }: Choice, id: string): End => ({
+  type,
+  config: config ?? given?.(id) ?? {},
+});
