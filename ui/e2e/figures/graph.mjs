@@ -78,9 +78,13 @@ function places() {
   return { free, node };
 }
 
-/** Looks for the places with the pointer in the middle of the picture: of a sketch only what is near it is in the page. */
+/** Looks for the places with the pointer in the middle of a sketch: only what is near it is in the page. */
 async function pointed(page) {
-  await page.locator(".react-flow__pane").hover({ force: true });
+  const sketch = page.locator(".sketch path").last();
+  if ((await sketch.count()) > 0) {
+    const { x, y, width, height } = await sketch.boundingBox();
+    await page.mouse.move(x + width / 2, y + height / 2);
+  }
   await page.waitForTimeout(50);
   return page.evaluate(places);
 }

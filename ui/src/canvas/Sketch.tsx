@@ -5,7 +5,7 @@ import { outline } from "./outline";
 
 /**
  * A large graph from afar, in one drawing that moves as a whole. What stands out, and what is selected, is drawn as always;
- * nodes and wires near the pointer are there to be clicked, and are not seen.
+ * nodes near the pointer are there to be clicked, and are not seen.
  */
 export const Sketch = memo(function Sketch({ nodes, edges }: { nodes: BoxNode[]; edges: WireEdge[] }) {
   const { wires, shapes } = outline(nodes, edges);

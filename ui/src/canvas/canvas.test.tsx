@@ -61,7 +61,7 @@ test("from afar plain nodes and wires are one drawing each, without what stands 
   expect(shapes.match(/M\d+ \d+/g)).toEqual(["M0 100", "M300 100", "M600 0"]);
   // Wires lead from the right border of one node to the left border of the next.
   expect(lines.match(/M[\d.]+,[\d.]+/g)).toHaveLength(2);
-  expect(lines).toMatch(/^M216,\d+ C.* 300,\d+M516,/);
+  expect(lines).toMatch(/^M216,\d+L300,\d+ 300,\d+ 216,\d+zM51\d,/);
 });
 
 test("of a large graph the page has what is looked at, chosen or outermost, and the ends of its wires", () => {
@@ -76,8 +76,8 @@ test("of a large graph the page has what is looked at, chosen or outermost, and 
     const { nodes, edges } = inSight(all, area);
     return [...nodes, ...edges].map(({ id }) => id).join(" ");
   };
-  expect(ids()).toBe("n0 n7 n9 n11");
-  expect(ids({ left: 910, right: 920, top: 0, bottom: 9 })).toBe("n0 n2 n3 n4 n7 n9 n11 e2 e3");
+  expect(ids()).toBe("n0 n7 n8 n9 n10 n11 e8 e9");
+  expect(ids({ left: 910, right: 920, top: 0, bottom: 9 })).toBe("n0 n2 n3 n4 n7 n8 n9 n10 n11 e2 e3 e8 e9");
 });
 
 test("text goes where there is no room for 9 px of it", () => {

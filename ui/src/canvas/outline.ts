@@ -1,4 +1,3 @@
-import { getBezierPath, Position } from "@xyflow/react";
 import type { BoxNode, WireEdge } from "./flow";
 
 /** Where a wire begins or ends at a node. */
@@ -8,28 +7,30 @@ function endOf(node: BoxNode, type: "source" | "target", branch: string | null |
   return { x: x + (type === "source" ? (node.width ?? 0) : 0), y: y + (handle?.y ?? 0) };
 }
 
+/** Half the width of a wire, in the picture's measure. */
+const HALF = 5;
+
+/** A straight band that is filled: hundreds of lines that are stroked take a browser several frames. */
 function wirePath(from: BoxNode, to: BoxNode, branch: string | null | undefined): string {
   const [begin, end] = [endOf(from, "source", branch), endOf(to, "target", null)];
-  const [path] = getBezierPath({
-    sourceX: begin.x,
-    sourceY: begin.y,
-    sourcePosition: Position.Right,
-    targetX: end.x,
-    targetY: end.y,
-    targetPosition: Position.Left,
-  });
-  return path;
+  const angle = Math.atan2(end.y - begin.y, end.x - begin.x);
+  const [dx, dy] = [Math.round(HALF * Math.sin(angle)), Math.round(-HALF * Math.cos(angle))];
+  const corner = ({ x, y }: typeof begin, side: number) => `${x + side * dx},${y + side * dy}`;
+  return `M${corner(begin, 1)}L${corner(end, 1)} ${corner(end, -1)} ${corner(begin, -1)}z`;
 }
 
-/** The plain nodes of a picture as one shape, and its plain wires as another. What stands out is in neither. */
+/**
+ * The plain nodes of a picture as one shape, and its plain wires as another. What stands out is in neither, nor is what is
+ * selected: both stay the same while that is dragged.
+ */
 export function outline(nodes: readonly BoxNode[], edges: readonly WireEdge[]) {
   const known = new Map(nodes.map((node) => [node.id, node]));
   const wires = edges.map(({ source, target, sourceHandle, className }) => {
     const [from, to] = [known.get(source), known.get(target)];
-    return from && to && !className ? wirePath(from, to, sourceHandle) : "";
+    return from && to && !className && !from.selected && !to.selected ? wirePath(from, to, sourceHandle) : "";
   });
-  const shapes = nodes.map(({ position: { x, y }, width = 0, height = 0, data }) =>
-    data.tone ? "" : `M${x} ${y}h${width}v${height}h${-width}z`,
+  const shapes = nodes.map(({ position: { x, y }, width = 0, height = 0, data, selected }) =>
+    (data.tone ?? selected) ? "" : `M${x} ${y}h${width}v${height}h${-width}z`,
   );
   return { wires: wires.join(""), shapes: shapes.join("") };
 }

@@ -53,16 +53,22 @@ export function inSight({ nodes, edges }: Elements, area: Area | undefined): Ele
     const [one, other] = [areas.get(from), areas.get(to)];
     return area && one && other && meet(around(one, other), area);
   };
+  const chosen = new Set(nodes.filter(({ selected }) => selected).map(({ id }) => id));
   const wires = edges.filter(
-    (edge) => edge.selected === true || Boolean(edge.className) || touches(edge.source, edge.target),
+    ({ source, target, selected, className }) =>
+      selected === true ||
+      Boolean(className) ||
+      chosen.has(source) ||
+      chosen.has(target) ||
+      touches(source, target),
   );
   const needed = new Set([
     ...wires.flatMap(({ source, target }) => [source, target]),
     ...outermost(nodes).map(({ id }) => id),
   ]);
-  const isWanted = ({ id, selected, data, domAttributes }: BoxNode) =>
+  const isWanted = ({ id, data, domAttributes }: BoxNode) =>
     needed.has(id) ||
-    selected === true ||
+    chosen.has(id) ||
     data.tone !== undefined ||
     domAttributes?.tabIndex === 0 ||
     touches(id, id);
