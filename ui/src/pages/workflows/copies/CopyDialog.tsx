@@ -1,4 +1,4 @@
-import { Button, Group, Modal, Stack, Text, TextInput } from "@mantine/core";
+import { Alert, Button, Group, Modal, Stack, Text, TextInput } from "@mantine/core";
 import { notifications } from "@mantine/notifications";
 import { useMutation, useQuery, useQueryClient } from "@tanstack/react-query";
 import { useNavigate } from "@tanstack/react-router";
@@ -61,6 +61,7 @@ export function CopyDialog({
   });
   const source = filled(from ?? usual(template.source), template.source, id);
   const sink = filled(to ?? usual(template.sink), template.sink, id);
+  const unbuilt = [source, sink].find((end) => !connectors.some(({ type }) => type === end.type));
   const whole = printExact(copyBundle({ id, name: name.trim() || id }, source, sink));
   const check = useMutation({
     mutationFn: async (): Promise<Checked> => {
@@ -126,6 +127,7 @@ export function CopyDialog({
           <Text size="sm" c="dimmed">
             {template.hint}
           </Text>
+          {unbuilt && connectors.length > 0 && <Alert color="yellow" title={text.notBuilt(unbuilt.type)} />}
           <TextInput
             label={text.name}
             description={<NewId id={id} />}

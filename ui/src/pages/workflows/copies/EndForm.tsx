@@ -37,7 +37,7 @@ export function EndForm({
     (kind) => connectors.find((each) => `${each.direction}s` === side && each.type === kind) ?? [],
   );
   const connector = ours.find((each) => each.type === value.type);
-  if (!connector) return <Text role="alert">{text.notBuilt(value.type)}</Text>;
+  if (!connector) return null;
   // Pointers are the ids of fields, and both ends have a host.
   const pointer = `/${side}/config`;
   const own: Form["own"] = {
