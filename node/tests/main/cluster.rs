@@ -5,6 +5,7 @@ mod lost_disks;
 mod memories;
 mod recovery;
 mod streams;
+mod test_message;
 mod versions;
 
 use std::{
