@@ -128,12 +128,18 @@ fn status(progress: &Progress, asks: bool) -> BytesMut {
     message
 }
 
-/// Tells the server a last time, and ends the session.
+/// Tells the server a last time, and waits until it has ended the session; whoever closes the capture bounds that.
+///
+/// Source: `ProcessRepliesIfAny` in PostgreSQL's `walsender.c`, which takes both messages in order and exits at the second.
 async fn goodbye(connection: &mut Connection, progress: &Progress) -> Result<(), Failure> {
     let mut last = status(progress, false);
-    frontend::copy_done(&mut last);
     frontend::terminate(&mut last);
-    connection.send(&last).await
+    connection.send(&last).await?;
+    // A socket that is closed with bytes unread is reset, and a server that is still sending ends before it has read ours.
+    while connection.fill().await.is_ok() {
+        connection.take_whole();
+    }
+    Ok(())
 }
 
 /// The error of a stream that the server ended.
