@@ -2,6 +2,9 @@ import js from "@eslint/js";
 import hooks from "eslint-plugin-react-hooks";
 import ts from "typescript-eslint";
 
+/** Three words in a row. */
+const SENTENCE = "/(^|[^0-9a-zA-Z])[a-zA-Z]{2,} [a-z]+ [a-z]{2,}/";
+
 export default ts.config(
   { ignores: ["dist", "src/api/schema.d.ts"] },
   js.configs.recommended,
@@ -20,6 +23,23 @@ export default ts.config(
         { allow: [{ from: "package", package: "@tanstack/router-core", name: "Redirect" }] },
       ],
       "max-lines": ["error", { max: 400, skipBlankLines: true, skipComments: true }],
+    },
+  },
+  {
+    // What people read stands in `src/text`, so that it can be translated.
+    files: ["src/**/*.{ts,tsx}"],
+    ignores: ["src/text/**", "**/*.test.*", "src/app/theme.ts"],
+    rules: {
+      "no-restricted-syntax": [
+        "error",
+        ...[
+          "JSXText[value=/[a-zA-Z]{2}/]",
+          "JSXAttribute[name.name=/^(aria-label|label|title|placeholder|description)$/] > Literal[value=/[a-zA-Z]{2}/]",
+          `Literal[value=${SENTENCE}]:not(ThrowStatement *, JSXAttribute[name.name=className] *)`,
+          `TemplateElement[value.raw=${SENTENCE}]:not(ThrowStatement *, JSXAttribute[name.name=className] *)`,
+          "ImportSpecifier[imported.name=plural]",
+        ].map((selector) => ({ selector, message: "Words belong in src/text." })),
+      ],
     },
   },
   { files: ["**/*.{js,mjs}"], ...ts.configs.disableTypeChecked },

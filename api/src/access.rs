@@ -10,4 +10,4 @@ pub use first::{FirstError, SetupOffer, make_first_administrator, offer_setup};
 pub(crate) use first::{administrator, is_username};
 pub(crate) use password::Passwords;
 pub use password::{PasswordError, hash_password};
-pub(crate) use token::{API_TOKEN_PREFIX, csrf_of, hash_of, is_token, random, same};
+pub(crate) use token::{API_TOKEN_PREFIX, csrf_of, hash_of, hexadecimal, is_token, random, same};

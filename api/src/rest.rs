@@ -28,6 +28,7 @@ mod oidc;
 mod openapi;
 mod overview;
 mod page;
+mod pushed;
 mod route;
 mod routes;
 mod schema;
@@ -38,7 +39,6 @@ mod setting;
 mod shape;
 mod stream;
 mod tap;
-mod test_message;
 mod token;
 mod trace;
 mod transfer;
@@ -46,7 +46,10 @@ mod user;
 mod validation;
 mod workflow;
 
-use std::{sync::Arc, time::Duration};
+use std::{
+    sync::{Arc, OnceLock},
+    time::Duration,
+};
 
 use axum::{Router, body::Body};
 use hermod_sdk::Secret;
@@ -56,6 +59,7 @@ use serde_json::Value;
 use tokio::sync::Semaphore;
 use tokio_util::sync::CancellationToken;
 
+pub(crate) use self::pushed::Apart;
 use crate::{
     Platform, Ui,
     access::{Attempts, PasswordError, Passwords},
@@ -146,9 +150,15 @@ pub struct Api {
     pub(crate) router: Router,
     options: Arc<ApiOptions>,
     hsts: Hsts,
+    apart: Arc<OnceLock<Apart>>,
 }
 
 impl Api {
+    /// Tells it where senders are answered, once the server has taken its addresses.
+    pub(crate) fn senders_at(&self, apart: Apart) {
+        self.apart.get_or_init(|| apart);
+    }
+
     /// Adds to another answer of the same server what protects pages.
     pub(crate) fn protect(&self, https: bool, response: &mut Response<Body>) {
         cors::protect((&self.options, self.hsts), https, response);
@@ -204,12 +214,14 @@ impl Api {
             streams: Arc::new(Semaphore::new(STREAMS_MAX)),
             traces: Arc::new(Semaphore::new(trace::AT_A_TIME)),
             latest: Latest::default(),
+            apart: Arc::default(),
             document: openapi::document(&routes),
             options: options.clone(),
             hsts,
         });
         Ok(Self {
             router: gate::router(&shared, routes),
+            apart: shared.apart.clone(),
             options,
             hsts,
         })
@@ -249,5 +261,6 @@ pub(crate) struct Shared {
     streams: Arc<Semaphore>,
     traces: Arc<Semaphore>,
     latest: Latest,
+    apart: Arc<OnceLock<Apart>>,
     document: Value,
 }

@@ -14,6 +14,7 @@ use crate::{
     connection::Shared,
     purpose::Offer,
     push::{forward::Room, grpc::Grpc},
+    rest::Apart,
     router,
     tls::{self, Tls, Use},
     worker::WorkerDock,
@@ -261,6 +262,12 @@ impl<N: Node> Server<N> {
             }
             None => None,
         };
+        if let Some(api) = &shared.api {
+            api.senders_at(Apart {
+                http: ingress,
+                grpc: grpc.as_ref().map(Grpc::address),
+            });
+        }
         Ok(Self {
             entrances: doors,
             address,

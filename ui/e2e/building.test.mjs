@@ -75,6 +75,27 @@ test("a note is written, moved, coloured, copied and undone, by keys and by poin
   }
 });
 
+test("on a phone a note is written, coloured and taken back, and covers no node afterwards", async () => {
+  await page.setViewportSize(NARROW);
+  await open(page, "/workflows/noted/edit");
+  await button("Add a note").click();
+  await hasFocus(page, '[data-note="note-2"] textarea');
+  await page.keyboard.type("From the train");
+  await note("note-2").getByRole("button", { name: "Pink" }).click();
+  await note("note-1").getByRole("button", { name: "Remove the note" }).click();
+  await note("note-1").waitFor({ state: "detached" });
+  await button("Undo").click();
+  await note("note-1").waitFor();
+  assert.deepEqual(await looks(page, ".bench-middle"), []);
+  await page.setViewportSize(WIDE);
+  await page.locator(".note", { hasText: "From the train" }).waitFor();
+  const [first, written] = [
+    await page.locator('[data-id="in"]').boundingBox(),
+    await note("note-2").boundingBox(),
+  ];
+  assert.ok(written.y > first.y + first.height);
+});
+
 test("the overview of a graph that is larger than the view is shown by a key, leads there, and is remembered", async () => {
   const nodes = Array.from({ length: 12 }, (_, at) => ({ id: `n${at}`, type: "filter", x: 352 * at, y: 0 }));
   await ask(page, "PUT", "/api/workflows/wide/draft", { document: { id: "wide", nodes, edges: [] } });

@@ -15,19 +15,18 @@ const SOURCES = [
   { id: "calls", type: "grpc", config: { path: "/all", api_key: KEY } },
 ];
 
-let node, browser, page;
+let browser;
 before(async () => {
-  node = await startNode();
   browser = await launch();
-  page = await visitor(browser, node);
-  await setUp(page, node);
 });
-after(async () => {
-  await browser?.close();
-  await node?.stop();
-});
+after(() => browser?.close());
 
-test("a workflow with a webhook, GraphQL and gRPC is sent a message at each; a wrong key ends no session", async () => {
+/** A node with a workflow that has all of them, and its page. */
+async function running(t, flags) {
+  const node = await startNode({ flags });
+  t.after(() => node.stop());
+  const page = await visitor(browser, node);
+  await setUp(page, node);
   const nodes = SOURCES.map(({ id }) => ({ id, type: "source", ref_id: id }));
   await ask(page, "POST", "/api/workflows/import", {
     workflow: {
@@ -43,7 +42,12 @@ test("a workflow with a webhook, GraphQL and gRPC is sent a message at each; a w
   await open(page, "/workflows/all");
   const at = (id) => page.getByRole("region", { name: `Send messages to ${id}` });
   const send = (id) => at(id).getByRole("button", { name: "Send a test message" }).click();
+  return { node, page, at, send };
+}
 
+test("a workflow with a webhook, GraphQL and gRPC is sent a message at each; a wrong key ends no session", async (t) => {
+  const { node, page, at, send } = await running(t, []);
+  await at("calls").getByText("This node has no port for gRPC").waitFor();
   await send("calls");
   await at("calls").getByRole("alert").getByText("/api_key").waitFor();
   await at("calls").getByLabel("Secret of the source").fill(KEY);
@@ -55,4 +59,15 @@ test("a workflow with a webhook, GraphQL and gRPC is sent a message at each; a w
   const lines = readFileSync(join(node.directory, "lines.ndjson"), "utf8").trim().split("\n");
   assert.deepEqual([lines.length, lines.at(-1)], [3, '{"total": 12.50}']);
   assert.deepEqual(await looks(page), []);
+});
+
+test("where senders have an address of their own it is the one that is shown, and test messages arrive", async (t) => {
+  const { node, at, send } = await running(t, ["--ingress-listen=127.0.0.1:0"]);
+  for (const id of ["hook", "graph"]) {
+    await send(id);
+    await at(id).getByTestId("accepted").getByText("Delivered").waitFor();
+  }
+  const shown = await at("hook").locator("pre").first().innerText();
+  assert.notEqual(new URL(shown).origin, node.origin);
+  assert.equal((await fetch(shown, { method: "POST", body: "{}" })).status, 200);
 });

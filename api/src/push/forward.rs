@@ -1,5 +1,6 @@
 //! Requests whose source lives on another node: handed to that node as they came, once, and its answer handed back.
 
+mod outcome;
 mod owner;
 mod request;
 mod room;

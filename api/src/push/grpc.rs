@@ -12,11 +12,7 @@ use std::{borrow::Cow, sync::Arc, time::Duration};
 use bytes::Bytes;
 use hermod_proto::source::grpc::v1::{DESCRIPTOR_SET, PublishResponse};
 use hermod_sdk::{Message, PushProtocol, Request};
-use hyper::{
-    HeaderMap, Method, Response, StatusCode,
-    body::Incoming,
-    header::{CONTENT_TYPE, RETRY_AFTER},
-};
+use hyper::{HeaderMap, Method, Response, StatusCode, body::Incoming, header::CONTENT_TYPE};
 use prost::Message as _;
 use tokio::{sync::Semaphore, time::Instant};
 use tonic::{
@@ -30,7 +26,7 @@ use tonic_health::server::HealthReporter;
 pub(crate) use self::listener::Grpc;
 use self::{activity::InHand, codec::Raw, timed::Timed};
 use super::{
-    forward::{self, Forwarded, ForwardedAnswer},
+    forward::{self, Forwarded},
     keep_or_wait,
 };
 use crate::{BindError, Code, Node, address, connection::Shared, problem::Problem};
@@ -201,7 +197,8 @@ impl<N: Node> Service<N> {
             body,
             deadline_ms: (timeout.as_millis() as u64).max(1),
         };
-        translated(&forward::send(&*self.shared.node, request).await?)
+        let answer = forward::send(&*self.shared.node, request).await?;
+        answer.outcome().map(accepted)
     }
 }
 
@@ -218,37 +215,6 @@ fn accepted(id: String) -> PublishResponse {
         id,
         status: ACCEPTED.to_owned(),
     }
-}
-
-/// Reads the answer of another node, which is that of a webhook.
-pub(crate) fn translated(answer: &ForwardedAnswer) -> Result<PublishResponse, Problem> {
-    #[derive(serde::Deserialize)]
-    struct Kept {
-        id: String,
-    }
-    #[derive(serde::Deserialize)]
-    struct Refused {
-        code: String,
-        detail: String,
-    }
-
-    let not_understood = || forward::not_understood();
-    if answer.status == StatusCode::OK.as_u16() {
-        let kept: Kept = serde_json::from_slice(&answer.body).map_err(|_| not_understood())?;
-        return Ok(accepted(kept.id));
-    }
-    let refused: Option<Refused> = serde_json::from_slice(&answer.body).ok();
-    let refused = refused.ok_or_else(not_understood)?;
-    let code = Code::ALL
-        .into_iter()
-        .find(|code| code.text() == refused.code);
-    let status = StatusCode::from_u16(answer.status).ok();
-    let (code, status) = code.zip(status).ok_or_else(not_understood)?;
-    let wait = answer
-        .header(&RETRY_AFTER)
-        .and_then(|value| value.to_str().ok()?.parse().ok())
-        .map(Duration::from_secs);
-    Err(Problem::new(code, status, refused.detail).retry_after(wait))
 }
 
 /// One call.

@@ -4,6 +4,7 @@ use std::borrow::Cow;
 
 use hermod_sdk::PushProtocol;
 
+use super::grpc;
 use crate::address;
 
 /// Where webhooks live.
@@ -42,6 +43,19 @@ pub(super) fn below(protocol: PushProtocol, path: &str) -> Option<Cow<'_, str>> 
         other => Some(other.into_owned()),
     };
     Some(plain.map_or(path, Cow::Owned))
+}
+
+/// Returns the path that a source is configured with, in its one spelling: it may have slashes around it, and what stands before it in an address.
+pub(crate) fn configured(protocol: PushProtocol, path: &str) -> String {
+    let prefix = match protocol {
+        PushProtocol::Webhook => WEBHOOKS,
+        PushProtocol::Graphql => GRAPHQL,
+        PushProtocol::Grpc => return grpc::plain_path(path).into_owned(),
+    };
+    let whole = format!("/{}", path.trim_matches('/'));
+    let below = whole.strip_prefix(prefix);
+    let below = below.and_then(|rest| rest.strip_prefix('/'));
+    below.unwrap_or(&whole[1..]).to_owned()
 }
 
 /// Undoes percent encoding; `None` if it is not valid UTF-8 behind it.

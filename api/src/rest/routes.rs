@@ -20,6 +20,7 @@ use super::{
     label::{self, FavouritesView, Tags},
     messages, oidc, overview,
     page::PAGE,
+    pushed::{self, Published, SourceAddress, TestMessage},
     route::{
         ADMINISTRATOR, Access, EDITOR, Handling, MakeSchema, Parameter, ParameterKind, Route,
         Success, VIEWER, begun, json, made, route, schema,
@@ -33,9 +34,7 @@ use super::{
         SetupState, TokenMade, TokenView, Trim, Trimmed, UserChange, UserView, Users, VersionView,
         Whole, WorkerDraft, WorkerView, WorkflowDraft, WorkflowView,
     },
-    tap,
-    test_message::{self, Published, TestMessage},
-    token,
+    tap, token,
     trace::{self, TraceRequest},
     transfer, user,
     workflow::{self, SnapshotRequest},
@@ -200,7 +199,9 @@ fn sources() -> Vec<Route> {
         route(delete("/api/sources/{id}"), "deleteSource", EDITOR, "Removes a source that no workflow names", DONE, by!(connection::delete, Direction::Source))
             .if_match().refuses(&[409]),
         route(post("/api/sources/{id}/test"), "testSavedSource", EDITOR, "Tries a source", json::<Probe>(), by!(connection::test_saved, Direction::Source)),
-        route(post("/api/sources/{id}/publish"), "publishToSource", EDITOR, "Sends a message to a source of the type `grpc` without speaking gRPC, and answers once its workflow has acknowledged it", json::<Published>(), by!(test_message::publish))
+        route(get("/api/sources/{id}/address"), "getSourceAddress", VIEWER, "Says where this node takes what is pushed to a source", json::<SourceAddress>(), by!(pushed::address))
+            .refuses(&[409]),
+        route(post("/api/sources/{id}/publish"), "publishToSource", EDITOR, "Sends a message to a source that is pushed to, as a sender would, and answers once its workflow has acknowledged it", json::<Published>(), by!(pushed::publish))
             .takes::<TestMessage>().refuses(&[409]),
         route(get("/api/sources/{id}/workflows"), "listSourceWorkflows", VIEWER, "Lists the workflows that name a source", json::<Users>(), by!(connection::users, Direction::Source)),
     ]

@@ -97,6 +97,14 @@ export async function readConnection(side: Side, id: string): Promise<HeldConnec
 export const connectionQuery = (side: Side, id: string) =>
   queryOptions({ queryKey: [side, "one", id], queryFn: () => readConnection(side, id) });
 
+/** Where the node takes what is pushed to a source. */
+export const addressQuery = (id: string) =>
+  queryOptions({
+    queryKey: ["sources", "one", id, "address"],
+    queryFn: () => data(api.GET("/api/sources/{id}/address", { params: { path: { id } } })),
+    staleTime: 60_000,
+  });
+
 export const usersQuery = (side: Side, id: string) =>
   queryOptions({
     queryKey: [side, "one", id, "workflows"],

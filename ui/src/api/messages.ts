@@ -48,7 +48,7 @@ export function sendAgain(id: string, body: Schemas["SendAgain"]): Promise<Schem
   return data(api.POST("/api/workflows/{id}/messages/send-again", { params, body }));
 }
 
-/** Has the node hand a message to a gRPC source. */
+/** Has the node hand a message to a source that is pushed to. */
 export function publish(id: string, body: Schemas["TestMessage"]): Promise<Schemas["Published"]> {
   return data(api.POST("/api/sources/{id}/publish", { params: { ...own, path: { id } }, body }));
 }

@@ -418,6 +418,23 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/api/sources/{id}/address": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Says where this node takes what is pushed to a source */
+        get: operations["getSourceAddress"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/api/sources/{id}/publish": {
         parameters: {
             query?: never;
@@ -427,7 +444,7 @@ export interface paths {
         };
         get?: never;
         put?: never;
-        /** Sends a message to a source of the type `grpc` without speaking gRPC, and answers once its workflow has acknowledged it */
+        /** Sends a message to a source that is pushed to, as a sender would, and answers once its workflow has acknowledged it */
         post: operations["publishToSource"];
         delete?: never;
         options?: never;
@@ -2029,9 +2046,19 @@ export interface components {
             /** @description The statement or setting that mends it, ready to be copied. */
             mend?: string | null;
         };
+        /** @description Where this node takes what is pushed to a source. */
+        SourceAddress: {
+            /**
+             * Format: uint16
+             * @description Absent where the source is reached as the API is, and for gRPC on a node that has no port for it.
+             */
+            port?: number | null;
+            /** @description The IP address that has this port, as a URL spells it; absent where all of the machine's have it. */
+            host?: string | null;
+        };
         /** @description A message that a workflow has acknowledged. */
         Published: {
-            /** @description The id that it was given. */
+            /** @description The id that it was given; that of the first where the source has made several of it. */
             id: string;
         };
         /** @description The ids of workflows. */
@@ -3609,10 +3636,12 @@ export interface components {
         };
         /** @description A message as a sender would publish it. */
         TestMessage: {
-            /** @description The message itself, usually JSON. */
+            /** @description The message itself, usually JSON; for GraphQL the whole request. */
             payload: string;
-            /** @description The key that the source asks of its senders, if it has one. */
+            /** @description The key that a gRPC or GraphQL source asks of its senders, if it has one. */
             api_key?: string | null;
+            /** @description The secret with which senders to a webhook sign, if it has one. */
+            secret?: string | null;
         };
         /** @description A version to be registered. */
         SchemaDraft: {
@@ -7611,6 +7640,100 @@ export interface operations {
             };
             /** @description A problem document */
             507: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+        };
+    };
+    getSourceAddress: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Done */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["SourceAddress"];
+                };
+            };
+            /** @description A problem document */
+            400: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            403: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            404: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            409: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            503: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["ProblemShape"];
+                };
+            };
+            /** @description A problem document */
+            504: {
                 headers: {
                     [name: string]: unknown;
                 };

@@ -29,7 +29,7 @@ export function Keys() {
         size="xs"
         visibleFrom="sm"
         leftSection={<IconSearch size={16} aria-hidden />}
-        rightSection={<Kbd size="xs">Ctrl K</Kbd>}
+        rightSection={<Kbd size="xs">{commandText.keys}</Kbd>}
         onClick={search}
       >
         {commandText.open}

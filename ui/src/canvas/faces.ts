@@ -43,6 +43,7 @@ import {
 import type { GraphNode } from "../editor/graph";
 import { lineOf } from "../format/connection";
 import { isObject, member, scalar, type Json, type JsonObject } from "../format/exact";
+import { unitText } from "../text/units";
 
 /** What a node looks like: its kind as icon and word, and one line of what it does. */
 export interface Face {
@@ -130,7 +131,7 @@ export function doing(node: GraphNode): string {
   const cases = member(config, "cases") ?? member(config, "rules");
   if (Array.isArray(cases)) return cases.map((each) => scalar(member(each, "label"))).join(", ");
   const conditions = member(config, "conditions");
-  if (Array.isArray(conditions)) return conditions.map(condition).join(" and ");
+  if (Array.isArray(conditions)) return unitText.all(conditions.map(condition));
   if (member(config, "field") !== undefined) return condition(config ?? {});
   const fields = member(config, "fields") ?? member(config, "names");
   if (Array.isArray(fields)) return fields.map(scalar).join(", ");

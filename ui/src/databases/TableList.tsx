@@ -3,7 +3,6 @@ import { IconAlertTriangle, IconSearch } from "@tabler/icons-react";
 import { useVirtualizer } from "@tanstack/react-virtual";
 import { useId, useMemo, useRef, useState, type KeyboardEvent, type ReactNode } from "react";
 import type { Dataset } from "../api/discovery";
-import { plural } from "../format/numbers";
 import { databaseText } from "../text/databases";
 import type { By } from "./chosen";
 import { foundRows, type Row } from "./rows";
@@ -179,9 +178,7 @@ function Line({ row, how, several }: { row: Row; how: By | undefined; several: b
           <IconAlertTriangle size={14} role="img" aria-label={said} />
         </span>
       )}
-      <span className="tables-more">
-        {how === "schema" ? text.bySchema : !rows ? "" : text.rows(plural(rows, "row"))}
-      </span>
+      <span className="tables-more">{how === "schema" ? text.bySchema : !rows ? "" : text.rows(rows)}</span>
     </>
   );
 }

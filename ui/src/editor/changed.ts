@@ -1,5 +1,4 @@
 import { isObject, printExact, scalar, type JsonObject } from "../format/exact";
-import { plural } from "../format/numbers";
 import { changedText as text } from "../text/editor";
 import { graphOf, type Graph, type GraphNode } from "./graph";
 import { placeOf } from "./layout";
@@ -54,6 +53,6 @@ export function differences(before: JsonObject, after: JsonObject): string[] {
     ...compare(text.edge, old.edges, now.edges),
     ...compare(text.note, notesOf(before), notesOf(after)),
     ...settings.map((name) => text.changed(text.setting, name)),
-    ...(places > 0 ? [text.moved(plural(places, text.node))] : []),
+    ...(places > 0 ? [text.moved(places)] : []),
   ];
 }

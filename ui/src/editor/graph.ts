@@ -1,5 +1,6 @@
 import { isObject, member, scalar, type Json, type JsonObject } from "../format/exact";
 import { freeId } from "../format/id";
+import { canvasText } from "../text/canvas";
 
 /** A node as the workflow's document has it. Members that the editor does not know are kept. */
 export interface GraphNode extends JsonObject {
@@ -150,15 +151,15 @@ export interface Wire {
 export function refusal(graph: Graph, { from, to, branch }: Wire): string | undefined {
   const source = graph.nodes.find((node) => node.id === from);
   const target = graph.nodes.find((node) => node.id === to);
-  if (!source || !target) return "there is no such node";
-  if (from === to) return "a node does not lead to itself";
-  if (source.type === "sink") return "messages leave at a sink; nothing comes behind it";
-  if (target.type === "source") return "messages enter at a source; nothing comes before it";
+  if (!source || !target) return canvasText.refused.noNode;
+  if (from === to) return canvasText.refused.itself;
+  if (source.type === "sink") return canvasText.refused.behindSink;
+  if (target.type === "source") return canvasText.refused.beforeSource;
   const has = graph.edges.some(
     (edge) => edge.source_id === from && edge.target_id === to && branchOf(edge) === branch,
   );
-  if (has) return "these two are connected already";
-  if (behind(graph, to).has(from)) return "this would be a circle";
+  if (has) return canvasText.refused.twice;
+  if (behind(graph, to).has(from)) return canvasText.refused.circle;
   return undefined;
 }
 

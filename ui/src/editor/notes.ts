@@ -36,6 +36,17 @@ export function addNotes(
   };
 }
 
+/** Where a note covers nothing: at the left, below all nodes and notes. */
+export function belowAll(document: JsonObject): Place {
+  const taken = [
+    ...pictureOf(document).nodes.flatMap((node) => placeOf(node) ?? []),
+    ...list(document).flatMap((each) => noteIn(each) ?? []),
+  ];
+  if (taken.length === 0) return { x: 0, y: 0 };
+  const [xs, ys] = [taken.map(({ x }) => x), taken.map(({ y }) => y)];
+  return { x: Math.min(...xs), y: Math.max(...ys) + 2 * NODE_HEIGHT };
+}
+
 /** Changes what a note says, or where and how it stands; members that the editor does not know are kept. */
 export function changeNote(document: JsonObject, id: string, part: Partial<Omit<Note, "id">>): JsonObject {
   const notes = list(document).map((each) => {

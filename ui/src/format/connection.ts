@@ -1,3 +1,4 @@
+import { unitText } from "../text/units";
 import { member, scalar, type Json } from "./exact";
 import { idOf } from "./id";
 
@@ -33,9 +34,9 @@ export function whereOf(connection: Json | undefined): string {
     said("filename") ||
     (said("local_path") && said("local_path") + (pattern && `/${pattern}`)) ||
     said("url") ||
-    (table && database ? `${table} on ${database}` : table || database) ||
+    (table && database ? unitText.tableOn(table, database) : table || database) ||
     said("schedule") ||
-    (rate && `${rate} a second`)
+    (rate && unitText.eachSecond(rate))
   );
 }
 

@@ -1,29 +1,32 @@
+import { unitText } from "../text/units";
+
 /** Which clock times are shown by. */
 export type Zone = "local" | "UTC";
 
 /** A span of time in its largest two units. */
 export function span(ms: number): string {
   const seconds = Math.max(0, Math.floor(ms / 1000));
-  if (seconds < 60) return `${seconds} s`;
+  if (seconds < 60) return unitText.s(seconds);
   const minutes = Math.floor(seconds / 60);
-  if (minutes < 60) return minutes < 10 ? `${minutes} min ${seconds % 60} s` : `${minutes} min`;
+  if (minutes < 60)
+    return minutes < 10 ? `${unitText.min(minutes)} ${unitText.s(seconds % 60)}` : unitText.min(minutes);
   const hours = Math.floor(minutes / 60);
-  if (hours < 24) return `${hours} h ${minutes % 60} min`;
-  return `${Math.floor(hours / 24)} d ${hours % 24} h`;
+  if (hours < 24) return `${unitText.h(hours)} ${unitText.min(minutes % 60)}`;
+  return `${unitText.d(Math.floor(hours / 24))} ${unitText.h(hours % 24)}`;
 }
 
 const UNITS = [
-  [86_400_000, "d"],
-  [3_600_000, "h"],
-  [60_000, "min"],
-  [1_000, "s"],
+  [86_400_000, unitText.d],
+  [3_600_000, unitText.h],
+  [60_000, unitText.min],
+  [1_000, unitText.s],
 ] as const;
 
 /** How long ago something was, in its largest unit: a list that counts seconds is never still. */
 export function ago(ms: number, nowMs: number): string {
   const passed = nowMs - ms;
   const unit = UNITS.find(([size]) => passed >= size);
-  return unit ? `${Math.floor(passed / unit[0])} ${unit[1]} ago` : "now";
+  return unit ? unitText.ago(unit[1](Math.floor(passed / unit[0]))) : unitText.now;
 }
 
 const two = (value: number) => String(value).padStart(2, "0");

@@ -2,7 +2,7 @@ import { Group, Pagination, Text, TextInput } from "@mantine/core";
 import { useDebouncedCallback } from "@mantine/hooks";
 import { IconSearch } from "@tabler/icons-react";
 import { useState } from "react";
-import { grouped } from "../format/numbers";
+import { listingText } from "../text/listing";
 import { PAGE_ROWS } from "./list-search";
 
 /** Searches while one types; the address follows. */
@@ -59,7 +59,7 @@ export function Pages({
   return (
     <Group justify="space-between" gap="sm">
       <Text size="sm" c="dimmed" role="status">
-        {grouped(from)}–{grouped(Math.min(page * PAGE_ROWS, total))} of {grouped(total)}
+        {listingText.rows(from, Math.min(page * PAGE_ROWS, total), total)}
       </Text>
       {pages > 1 && (
         <Pagination
@@ -67,8 +67,8 @@ export function Pages({
           total={pages}
           value={page}
           onChange={(next) => onChange(next === 1 ? undefined : next)}
-          getItemProps={(each) => ({ "aria-label": `Page ${each}` })}
-          getControlProps={(control) => ({ "aria-label": `${control} page` })}
+          getItemProps={(each) => ({ "aria-label": listingText.page(each) })}
+          getControlProps={(control) => ({ "aria-label": listingText.pager[control] })}
         />
       )}
     </Group>

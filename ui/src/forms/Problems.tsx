@@ -2,6 +2,7 @@ import { Alert, Anchor, Code, List } from "@mantine/core";
 import { IconAlertTriangle, IconInfoCircle } from "@tabler/icons-react";
 import type { ProblemAt } from "../api/problem";
 import { Said } from "../parts/Said";
+import { unitText } from "../text/units";
 
 /** Everything that is wrong with a document, each a way to the place where it is. */
 export function Problems({
@@ -41,7 +42,7 @@ export function Problems({
                     onClick={() => onGo(problem.pointer)}
                   >
                     <Code>{problem.pointer}</Code>
-                    {at !== undefined && ` (line ${at})`}
+                    {at !== undefined && ` ${unitText.line(at)}`}
                   </Anchor>{" "}
                 </>
               )}

@@ -1,13 +1,14 @@
 import { bytes, count } from "../format/numbers";
+import { unitText } from "../text/units";
 import type { Unit } from "./curves";
 
 /** A time in milliseconds, as short as it stands at the lines of a chart. */
 function brief(ms: number): string {
   if (ms === 0) return "0";
-  if (ms < 1_000) return `${ms < 10 ? ms.toFixed(1) : ms.toFixed(0)} ms`;
-  if (ms < 120_000) return `${Math.round(ms / 1000)} s`;
-  if (ms < 7_200_000) return `${Math.round(ms / 60_000)} min`;
-  return `${Math.round(ms / 3_600_000)} h`;
+  if (ms < 1_000) return unitText.ms(ms.toFixed(ms < 10 ? 1 : 0));
+  if (ms < 120_000) return unitText.s(Math.round(ms / 1000));
+  if (ms < 7_200_000) return unitText.min(Math.round(ms / 60_000));
+  return unitText.h(Math.round(ms / 3_600_000));
 }
 
 /** What stands at the lines of a chart, and in its table. */

@@ -14,6 +14,15 @@ export const canvasText = {
     // Where speech tools look for the button by its text, what stands in parentheses does not count.
     `Add behind ${id}${branch === undefined ? "" : `: ${branch}`}`,
   insert: (from: string, to: string) => `Add between ${from} and ${to}`,
+  /** Why a wire is not possible. */
+  refused: {
+    noNode: "there is no such node",
+    itself: "a node does not lead to itself",
+    behindSink: "messages leave at a sink; nothing comes behind it",
+    beforeSource: "messages enter at a source; nothing comes before it",
+    twice: "these two are connected already",
+    circle: "this would be a circle",
+  },
   zoomIn: "Zoom in",
   zoomOut: "Zoom out",
   fit: "Show all",

@@ -1,3 +1,5 @@
+import { plural } from "../format/numbers";
+
 /** Words of the pages of sources and sinks, and of forms. */
 export const connectionText = {
   side: {
@@ -26,7 +28,7 @@ export const connectionText = {
   },
   use: {
     since: (age: string) => `for ${age}`,
-    waiting: (messages: string) => `${messages} waiting, none lost`,
+    waiting: (messages: number) => `${plural(messages, "message")} waiting, none lost`,
     affected: (some: number, all: number) => `in ${some} of ${all} workflows`,
   },
   choose: "What kind?",
@@ -79,7 +81,7 @@ export const connectionText = {
   gone: (what: string) => `${what} was deleted`,
   deleteTitle: (what: string, id: string) => `Delete ${what} ${id}?`,
   deleteText: "It is gone for good, with its secrets.",
-  usedBefore: (count: string) =>
-    `${count} would have nothing to run with, so it is refused while they name it.`,
+  usedBefore: (count: number) =>
+    `${plural(count, "workflow")} would have nothing to run with, so it is refused while they name it.`,
   diff: { gone: "gone", new: "new", same: "", left: "lines without a change", none: "No difference" },
 } as const;

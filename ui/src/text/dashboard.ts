@@ -53,6 +53,7 @@ export const dashboardText = {
   lagging: (sinks: string) => `${sinks}: catching up from the log`,
   deadLetters: (amount: string) => `${amount} open`,
   empty: {
+    what: "workflow",
     hint: "A workflow takes messages from a source, keeps them on disk, and delivers them to its sinks.",
     action: "Make the first workflow",
     denied: "Somebody with the role Editor makes the first one.",
@@ -71,7 +72,7 @@ export const dashboardText = {
     readOnly: "Nothing can be changed now: a majority of the nodes does not answer. What runs goes on.",
   },
   stranded: {
-    title: (streams: string) => `${streams} cannot be delivered from where they are`,
+    title: (streams: number) => `${plural(streams, "backlog")} cannot be delivered from where they are`,
     stream: (workflow: string, node: string, messages: string) =>
       `${workflow} on ${node}: ${messages} waiting`,
     hint: "Their node is away or was overtaken. They are delivered when it comes back.",
@@ -88,6 +89,7 @@ export const dashboardText = {
 
 /** Words of the command bar and the help. */
 export const commandText = {
+  keys: "Ctrl K",
   open: "Search",
   placeholder: "Search pages, workflows, sources, sinks",
   nothing: "Nothing matches",

@@ -14,7 +14,7 @@ export const databaseText = {
     label: "Tables on the server",
     keys: "Arrow keys move, Space ticks.",
     keysOne: "Arrow keys move, Enter chooses.",
-    rows: (rows: string) => `about ${rows}`,
+    rows: (rows: number) => `about ${plural(rows, "row")}`,
     all: (schema: string) => `All of ${schema}`,
     allHint: (tables: number) => plural(tables, "table"),
     bySchema: "with all of its schema",

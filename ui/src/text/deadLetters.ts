@@ -118,7 +118,7 @@ export const deadLetters = {
     by: (who: string) => `by ${who},`,
   },
   one: (name: string) => `Dead letter ${name}`,
-  tried: (attempts: string) => `after ${attempts}`,
+  tried: (attempts: number) => `after ${plural(attempts, "attempt")}`,
   journey: "Follow it through the workflow",
   messageId: "Message id",
   missedSinks: "Also not in",
@@ -139,8 +139,8 @@ export const deadLetters = {
   replayed: (name: string) => `${name} is on its way again`,
   earlier: "What happened before",
   earlierOne: (name: string) => `It is the replay of ${name}.`,
-  earlierGone: (name: string, attempts: string) =>
-    `It is the replay of ${name}, which failed after ${attempts} and is not kept any more.`,
+  earlierGone: (name: string, attempts: number) =>
+    `It is the replay of ${name}, which failed after ${plural(attempts, "attempt")} and is not kept any more.`,
   replayedAsIs: "Replayed as it was.",
   replayedWith: "Replayed with these changes:",
 };

@@ -1,3 +1,5 @@
+import { plural } from "../format/numbers";
+
 /** What is promised of messages on an edge. */
 export const guaranteeText = {
   level: {
@@ -113,6 +115,9 @@ export const kindText = {
 /** Words of the page where a workflow is made. */
 export const editorText = {
   title: (id: string) => `Edit ${id}`,
+  /** How much was copied. */
+  part: (nodes: number, notes: number) =>
+    [nodes > 0 && plural(nodes, "node"), notes > 0 && plural(notes, "note")].filter(Boolean).join(", "),
   /** How a workflow is called until somebody names it. */
   fresh: "workflow",
   open: "Edit",
@@ -126,7 +131,7 @@ export const editorText = {
     notLive: (version: number) => `v${version} published, none runs`,
     other: (version: number) => `v${version} is still live`,
     never: "never published",
-    changes: (count: string) => `${count} not live`,
+    changes: (count: number) => `${plural(count, "change")} not live`,
     others: (names: string) => `${names} has a draft too`,
     newer: (version: number, author: string) =>
       `${author === "" ? "Somebody" : author} has published v${version} since you began. Your draft stays; publishing shows both.`,
@@ -260,5 +265,5 @@ export const changedText = {
   added: (what: string, id: string) => `${what} ${id} is new`,
   removed: (what: string, id: string) => `${what} ${id} is gone`,
   changed: (what: string, id: string) => `${what} ${id} is changed`,
-  moved: (nodes: string) => `${nodes} moved in the picture`,
+  moved: (nodes: number) => `${plural(nodes, "node")} moved in the picture`,
 } as const;

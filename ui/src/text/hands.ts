@@ -1,3 +1,5 @@
+import { plural } from "../format/numbers";
+
 /** Words of what can be done to a sink. */
 export const handsText = {
   more: (sink: string) => `What to do with ${sink}`,
@@ -10,7 +12,7 @@ export const handsText = {
     resume: (sink: string) => `${sink} goes on.`,
     try: (sink: string) => `${sink} is being tried.`,
   },
-  skipTitle: (sink: string, messages: string) => `Let ${sink} skip ${messages}?`,
+  skipTitle: (sink: string, messages: number) => `Let ${sink} skip ${plural(messages, "message")}?`,
   skipText: (sink: string) =>
     `${sink} never gets what waits for it now: no dead letter is made of it, and it cannot be replayed unless the workflow keeps it. Other sinks get it as usual.`,
   skipDone: (sink: string) => `${sink} goes on with the newest.`,

@@ -8,5 +8,8 @@ export const listingText = {
   anyType: "Any kind",
   active: { any: "Running or not", yes: "Running", no: "Stopped" },
   favourites: "Favourites",
+  rows: (from: number, to: number, all: number) => `${grouped(from)}–${grouped(to)} of ${grouped(all)}`,
+  page: (number: number) => `Page ${number}`,
+  pager: { first: "first page", previous: "previous page", next: "next page", last: "last page" },
   nothing: "Nothing is called so",
 } as const;

@@ -1,3 +1,5 @@
+import { plural } from "../format/numbers";
+
 /** Words of the live view of a workflow. */
 export const liveText = {
   causes: {
@@ -5,11 +7,11 @@ export const liveText = {
     at: { source: "Source", sink: "Sink", workflow: "Workflow" },
     first: "First",
     latest: "latest",
-    times: (times: string) => `${times} in a row`,
+    times: (times: number) => `${plural(times, "failure")} in a row`,
     show: "Show in the graph",
     settings: "Its settings",
     code: (code: string) => `${code}: what to do`,
-    dead: (letters: string) => `${letters}: not delivered, and kept`,
+    dead: (letters: number) => `${plural(letters, "open dead letter")}: not delivered, and kept`,
     ofDead: "Why they were not delivered",
     deadAt: (letters: string, at: string, name: string) => `${letters} at ${at} “${name}”`,
     deadSince: "first",

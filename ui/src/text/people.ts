@@ -1,4 +1,5 @@
 import type { Scope } from "../api/people";
+import { plural } from "../format/numbers";
 
 /** Words of the pages about people and of one's own account. */
 export const peopleText = {
@@ -40,7 +41,8 @@ export const peopleText = {
   removeTitle: (name: string) => `Remove ${name}?`,
   removeHint: (tokens: string) =>
     `Their sessions end at once, and they cannot log in again. With them goes what they made to get in without a password: ${tokens}. Workflows, sources and sinks stay.`,
-  tokensUnknown: "their API tokens",
+  tokens: (count: number | undefined) =>
+    count === undefined ? "their API tokens" : plural(count, "API token"),
   done: {
     added: (name: string) => `${name} can log in`,
     changed: (name: string) => `${name} is changed`,
@@ -119,6 +121,7 @@ export const profileText = {
   },
   tokens: {
     title: "API tokens",
+    one: "API token",
     hint: "Programs show a token instead of a password. It lets nobody do more than you may yourself.",
     none: "Make one for each program, so that each can be revoked alone.",
     add: "New token",
@@ -174,6 +177,7 @@ export const profileText = {
     onceTitle: "Your new token",
     once: "It is shown this once and kept nowhere. Copy it now.",
     onceLabel: "Token",
+    header: "Authorization: Bearer hmd_…",
     onceUse: "Programs send it in this header:",
     onceClose: "I have copied it",
   },

@@ -1,5 +1,8 @@
+import { plural } from "../format/numbers";
+
 /** Words of the list of workflows and of the page of one. */
 export const workflowText = {
+  one: "workflow",
   none: "A workflow takes messages from a source, may change them, and brings them to sinks. Begin with one that works, and change it afterwards.",
   create: "New workflow",
   import: "Import",
@@ -158,7 +161,7 @@ export const workflowText = {
   stop: {
     title: (id: string) => `Stop ${id}?`,
     text: "It takes nothing new; whoever pushes messages is refused until it runs again. What waits is kept.",
-    waiting: (count: string) => `At the moment that is ${count} for its slowest sink.`,
+    waiting: (count: number) => `At the moment that is ${plural(count, "message")} for its slowest sink.`,
     unknown: "How many messages wait is not known at the moment.",
     done: (id: string) => `${id} is to stop`,
     drain: "Deliver what waits first",
@@ -170,8 +173,8 @@ export const workflowText = {
     text: "The workflow and its versions are gone for good. Its sources and sinks stay.",
     running: "It is still to run. Stop it first.",
     discard: "Give up what it holds",
-    holds: (messages: string, dead: string) =>
-      `It holds ${messages} and ${dead}. They are lost, and nobody can bring them back.`,
+    holds: (messages: number, dead: number) =>
+      `It holds ${plural(messages, "message")} and ${plural(dead, "dead letter")}. They are lost, and nobody can bring them back.`,
     done: (id: string) => `${id} was deleted`,
   },
   bulk: {
@@ -283,14 +286,15 @@ export const workflowText = {
     url: "Address",
     path: "Path that gRPC calls name",
     curl: "With curl",
-    grpcurl: "With grpcurl, at the usual port",
-    denied: "A test message for a gRPC source needs the role Editor.",
+    grpcurl: "With grpcurl",
+    denied:
+      "This browser cannot reach the source by itself; a test message through the node needs the role Editor.",
     body: "Test message",
     secret: "Secret of the source",
     secretHint: "It asks for one, and this page does not know it. It is used for this message and not kept.",
     send: "Send a test message",
     stopped: "The workflow is not to run, so messages are refused until it is started.",
     accepted: (id: string) => `Accepted as ${id}: it is as safe as the workflow's acknowledge level says.`,
-    insecure: "Signing needs HTTPS or localhost. Use the curl line.",
+    noPort: "This node has no port for gRPC: it takes test messages, and no calls.",
   },
 } as const;

@@ -6,7 +6,6 @@ import { useState } from "react";
 import { connectionQuery, deleteConnection, OPERATIONS, usersQuery, type Side } from "../../api/connections";
 import { useUses } from "../../app/uses";
 import { namesOf } from "../../format/connection";
-import { plural } from "../../format/numbers";
 import { Past } from "../../history/Past";
 import { ActionButton } from "../../parts/Action";
 import { Confirm } from "../../parts/Confirm";
@@ -97,7 +96,7 @@ function Delete({ side, id, etag }: { side: Side; id: string; etag: string }) {
           <Text>{text.deleteText}</Text>
           {users.data && users.data.length > 0 && (
             <Text>
-              {text.usedBefore(plural(users.data.length, "workflow"))} ({users.data.join(", ")})
+              {text.usedBefore(users.data.length)} ({users.data.join(", ")})
             </Text>
           )}
         </Confirm>

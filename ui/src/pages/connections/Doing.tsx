@@ -1,6 +1,5 @@
 import { Group, List, Stack, Text } from "@mantine/core";
 import { useNow } from "../../app/clock";
-import { plural } from "../../format/numbers";
 import { span } from "../../format/time";
 import { LinkAnchor } from "../../parts/LinkAnchor";
 import { Said } from "../../parts/Said";
@@ -37,7 +36,7 @@ function Trouble({ use: { reason, sinceMs, waiting } }: { use: Use }) {
   const said = [
     sinceMs === undefined ? "" : text.since(span(now - sinceMs)),
     reason,
-    waiting === undefined || waiting === 0 ? "" : text.waiting(plural(waiting, "message")),
+    waiting === undefined || waiting === 0 ? "" : text.waiting(waiting),
   ];
   return (
     <Text size="sm" style={{ overflowWrap: "anywhere" }}>

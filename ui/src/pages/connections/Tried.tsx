@@ -5,12 +5,13 @@ import { count } from "../../format/numbers";
 import { Findings } from "../../parts/Findings";
 import { Said } from "../../parts/Said";
 import { connectionText } from "../../text/connections";
+import { unitText } from "../../text/units";
 
 const text = connectionText.test;
 
 /** What came of a test: the step that failed, and why. */
 export function Tried({ probe }: { probe: Probe }) {
-  const took = `${count(probe.took_ms)} ms`;
+  const took = unitText.ms(count(probe.took_ms));
   return (
     <Alert
       color={probe.ok ? "teal" : "red"}

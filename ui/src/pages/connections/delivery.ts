@@ -1,6 +1,7 @@
 import type { Connector, Side } from "../../api/connections";
 import type { Schema } from "../../forms/schema";
 import { member, type Json } from "../../format/exact";
+import { deliveryText as text } from "../../text/delivery";
 
 /** The size of batches where neither a document nor the connector says anything. */
 const BATCH = { messages: 500, bytes: 1_048_576 } as const;
@@ -19,13 +20,12 @@ const OF_SOURCES: Schema = {
       oneOf: [
         {
           const: "dead_letter",
-          description:
-            "It becomes a dead letter that names its table, key and size, without its content; the rest goes on, and the source warns that the targets lack it.",
+          description: text.oversizedDead,
         },
-        { const: "stop", description: "The workflow stops in front of it." },
+        { const: "stop", description: text.oversizedStop },
       ],
       default: "dead_letter",
-      description: "What happens to a message that is too large for the log, such as a row of 200 MB.",
+      description: text.oversized,
     },
   },
 };
@@ -39,75 +39,71 @@ function ofSinks(connector: Connector | undefined): Schema {
     properties: {
       batch: {
         type: "object",
-        description: "How batches are made.",
+        description: text.batch,
         properties: {
-          messages: { type: "integer", default: size("messages"), description: "Most messages of a batch." },
+          messages: { type: "integer", default: size("messages"), description: text.batchMessages },
           bytes: {
             type: "integer",
             default: size("bytes"),
-            description: "Most bytes of a batch; one message may exceed it alone.",
+            description: text.batchBytes,
           },
           wait: {
             type: "string",
             default: "0ms",
-            description: "How long a batch that is not full waits for more, such as `250ms` or `10s`.",
+            description: text.batchWait,
           },
         },
       },
       retry: {
         type: "object",
-        description:
-          "What happens to a message that the sink refuses. A workflow can have defaults of its own: `max_retries` and `retry_interval`.",
+        description: text.retry,
         properties: {
           max_retries: {
             type: "integer",
             default: 3,
-            description: "How often it is tried again before it becomes a dead letter.",
+            description: text.retries,
           },
           interval: {
             type: "string",
             default: "100ms",
-            description: "First wait; it doubles each time, with jitter.",
+            description: text.interval,
           },
-          interval_max: { type: "string", default: "30s", description: "Longest wait." },
+          interval_max: { type: "string", default: "30s", description: text.intervalMax },
         },
       },
       on_outage: {
         oneOf: [
-          { const: "wait", description: "Messages wait until the sink is back." },
-          { const: "dead_letter", description: "Messages are given up after `max_retries`." },
+          { const: "wait", description: text.outageWait },
+          { const: "dead_letter", description: text.outageDead },
         ],
         default: "wait",
-        description: "What happens while the sink is away.",
+        description: text.outage,
       },
       on_slow_sink: {
         oneOf: [
-          { const: "lag", description: "The sink falls behind and catches up from the buffer." },
-          { const: "block", description: "The source waits for the sink." },
+          { const: "lag", description: text.slowLag },
+          { const: "block", description: text.slowBlock },
         ],
-        description:
-          "What happens when the sink is slower than the source: without it `lag` where the workflow has a file buffer, and `block` where it has a ring.",
+        description: text.slow,
       },
       on_table_event: {
         oneOf: [
-          { const: "stop", description: "The workflow stops, and says what to do." },
-          { const: "ignore", description: "The sink goes on, and the target keeps its rows." },
+          { const: "stop", description: text.tableStop },
+          { const: "ignore", description: text.tableIgnore },
         ],
         default: "stop",
-        description: "What a TRUNCATE at the source does where the sink cannot follow it.",
+        description: text.table,
       },
       lanes: {
         type: "integer",
         minimum: 1,
         maximum: 32,
-        description:
-          "How many writers it has side by side, in workflows with a `shard_key`; without it as many as the workflow says. Not every kind can have several.",
+        description: text.lanes,
       },
       ordered: {
         type: "boolean",
         default: true,
-        description:
-          "Whether order is kept where the sink may take a later message of a batch while it refuses an earlier one.",
+        description: text.ordered,
       },
     },
   };

@@ -108,7 +108,7 @@ function Section({
 function First() {
   const may = useMay();
   const words = dashboardText.empty;
-  const title = text.state.none("workflow");
+  const title = text.state.none(words.what);
   if (!may("createWorkflow"))
     return (
       <Empty title={title}>

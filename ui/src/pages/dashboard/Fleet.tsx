@@ -5,7 +5,7 @@ import { Link } from "@tanstack/react-router";
 import type { ReactNode } from "react";
 import { backlogsQuery, clusterQuery } from "../../api/cluster";
 import { asProblem } from "../../api/problem";
-import { bytes, count, plural } from "../../format/numbers";
+import { bytes, count } from "../../format/numbers";
 import { Failure } from "../../parts/Failure";
 import { dashboardText } from "../../text/dashboard";
 import { tightest } from "./order";
@@ -58,7 +58,7 @@ export function Stranded() {
     <Trouble
       name="stranded"
       color="red"
-      title={words.title(plural(stranded.length, "backlog"))}
+      title={words.title(stranded.length)}
       hint={words.hint}
       more={words.more}
     >

@@ -4,7 +4,6 @@ import { letterQuery, type DeadLetter } from "../../api/deadLetters";
 import { asProblem } from "../../api/problem";
 import { useMay } from "../../app/session";
 import { Diff } from "../../forms/Diff";
-import { plural } from "../../format/numbers";
 import { Failure } from "../../parts/Failure";
 import { At } from "../../parts/Time";
 import { deadLetters as words } from "../../text/deadLetters";
@@ -47,7 +46,7 @@ function One({ workflow, of, after, left }: Props) {
   const { data, error } = useQuery({ ...letterQuery(workflow, of.node, of.seq), enabled: mayRead });
   if (error)
     return asProblem(error).isMissing ? (
-      <Text size="sm">{words.earlierGone(nameOf(of), plural(of.attempts, "attempt"))}</Text>
+      <Text size="sm">{words.earlierGone(nameOf(of), of.attempts)}</Text>
     ) : (
       <Failure error={error} />
     );
@@ -58,7 +57,7 @@ function One({ workflow, of, after, left }: Props) {
     <>
       <Stack gap={4} data-earlier={nameOf(of)}>
         <Text size="sm" c="dimmed">
-          {nameOf(of)}, <At ms={data.at_ms} />, {words.tried(plural(data.attempts, "attempt"))}
+          {nameOf(of)}, <At ms={data.at_ms} />, {words.tried(data.attempts)}
         </Text>
         <Text size="sm" style={{ overflowWrap: "anywhere" }}>
           {data.reason || words.noReason}

@@ -4,7 +4,6 @@ import { letterQuery, type DeadLetter, type DeadLetterPage } from "../../api/dea
 import { without } from "../../app/address";
 import { useNameOf } from "../../app/names";
 import { useMay } from "../../app/session";
-import { plural } from "../../format/numbers";
 import { Facts } from "../../parts/Facts";
 import { Failure } from "../../parts/Failure";
 import { LinkAnchor } from "../../parts/LinkAnchor";
@@ -108,7 +107,7 @@ function Why({ workflow, letter }: { workflow: string; letter: DeadLetter }) {
           ) : (
             words.origin(at, id)
           )}
-          , {words.tried(plural(attemptsOf(letter), "attempt"))} <Ago ms={letter.at_ms} />
+          , {words.tried(attemptsOf(letter))} <Ago ms={letter.at_ms} />
         </Text>
         <LinkAnchor
           to="/workflows/$id"

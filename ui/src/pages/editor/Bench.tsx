@@ -1,8 +1,7 @@
 import "./editor.css";
 
-import { ActionIcon, Alert, Button, Tooltip } from "@mantine/core";
+import { Alert, Button, Group } from "@mantine/core";
 import { useCallbackRef, useDebouncedValue, useLocalStorage, useMediaQuery } from "@mantine/hooks";
-import { IconArrowBackUp, IconArrowForwardUp, IconMap, IconNote, IconSitemap } from "@tabler/icons-react";
 import { useCallback, useEffect, useMemo, useState, type DragEvent } from "react";
 import type { Held } from "../../api/workflows";
 import { useMay } from "../../app/session";
@@ -13,8 +12,7 @@ import { differences } from "../../editor/changed";
 import { kindsOf, type Kind } from "../../editor/kinds";
 import { NODE_HEIGHT, NODE_WIDTH } from "../../editor/layout";
 import { isObject, parseExact, printExact } from "../../format/exact";
-import { plural } from "../../format/numbers";
-import { mapText, noteText } from "../../text/bench";
+import { noteText } from "../../text/bench";
 import { editorText as text } from "../../text/editor";
 import { StartStop } from "../workflows/StartStop";
 import { Adding } from "./Adding";
@@ -23,13 +21,14 @@ import { Head, Newer } from "./Head";
 import { More } from "./More";
 import { Overview } from "./Overview";
 import { DRAGGED, Palette } from "./Palette";
-import { Notes } from "./notes/Notes";
+import { ListedNotes, Notes } from "./notes/Notes";
 import { ProblemList } from "./ProblemList";
 import { PublishDialog } from "./PublishDialog";
 import { BESIDE, SaidContext, useSaid } from "./said";
 import { end, keeping, send, type Session } from "./session";
 import { Side } from "./Side";
 import { TextView } from "./TextView";
+import { EditTools, MapTool } from "./Tools";
 import { useBench, type BenchState } from "./useBench";
 import { useEditorKeys } from "./useEditorKeys";
 import { problemsByNode, useFindings } from "./useFindings";
@@ -103,32 +102,8 @@ export function Bench({
   const notes = document["notes"];
   const buttons = (
     <>
-      {(mayEdit
-        ? [
-            { label: text.tool.undo, icon: IconArrowBackUp, act: bench.undo },
-            { label: text.tool.redo, icon: IconArrowForwardUp, act: bench.redo },
-            { label: text.tool.tidy, icon: IconSitemap, act: actions.tidy },
-            { label: noteText.add, icon: IconNote, act: bench.notes.add },
-          ]
-        : []
-      ).map(({ label, icon: Icon, act }) => (
-        <Tooltip key={label} label={label}>
-          <ActionIcon variant="default" size="lg" aria-label={label} onClick={act}>
-            <Icon size={18} aria-hidden />
-          </ActionIcon>
-        </Tooltip>
-      ))}
-      <Tooltip label={mapText.toggle}>
-        <ActionIcon
-          variant={hasMap ? "light" : "default"}
-          size="lg"
-          aria-label={mapText.toggle}
-          aria-pressed={hasMap}
-          onClick={toggleMap}
-        >
-          <IconMap size={18} aria-hidden />
-        </ActionIcon>
-      </Tooltip>
+      {mayEdit && <EditTools bench={bench} hasPicture />}
+      <MapTool isOn={hasMap} onToggle={toggleMap} />
     </>
   );
   return (
@@ -138,7 +113,7 @@ export function Bench({
           session={session}
           held={held}
           isDirty={mayEdit && (compared !== document || mine !== kept.text)}
-          changes={held && changes.length > 0 ? plural(changes.length, "change") : undefined}
+          changes={held && changes.length > 0 ? changes.length : undefined}
           onChanges={() => setPublishing(true)}
         >
           {mayEdit && <ProblemList problems={problems} onGo={bench.go} />}
@@ -182,6 +157,11 @@ export function Bench({
               </Canvas>
             ) : (
               <>
+                {mayEdit && (
+                  <Group gap="xs" mb="sm">
+                    <EditTools bench={bench} hasPicture={false} />
+                  </Group>
+                )}
                 <GraphList
                   graph={graph}
                   problems={problems}
@@ -189,7 +169,11 @@ export function Bench({
                   onOpen={bench.open}
                   onAdd={mayEdit ? bench.editing.onAdd : undefined}
                 />
-                {notes !== undefined && <NoteList notes={notes} title={noteText.title} />}
+                {mayEdit ? (
+                  <ListedNotes of={notes} notes={bench.notes} />
+                ) : (
+                  notes !== undefined && <NoteList notes={notes} title={noteText.title} />
+                )}
               </>
             )}
             {mayEdit && <Adding kinds={kinds} graph={graph} bench={bench} />}

@@ -29,7 +29,7 @@ export function Head({
   /** Whether the node has not got the last change yet. */
   isDirty: boolean;
   /** How many things differ from what is published, in words. */
-  changes: string | undefined;
+  changes: number | undefined;
   onChanges: () => void;
   children: ReactNode;
 }) {

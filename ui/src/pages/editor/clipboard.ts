@@ -4,7 +4,7 @@ import { pictureOf, withGraph } from "../../editor/draft";
 import { apart, placed } from "../../editor/layout";
 import { graphOf, paste, type Graph } from "../../editor/graph";
 import { isObject, parseExact, printExact, type JsonObject } from "../../format/exact";
-import { plural } from "../../format/numbers";
+import { editorText } from "../../text/editor";
 
 /** A part of a workflow: nodes with the edges between them, and notes. */
 export interface Part {
@@ -14,8 +14,7 @@ export interface Part {
 
 /** How much it is, in words. */
 export function sizeOf({ graph, notes }: Part): string {
-  const counts = [plural(graph.nodes.length, "node"), plural(notes.length, "note")] as const;
-  return counts.filter((_, at) => [graph.nodes, notes][at]?.length).join(", ");
+  return editorText.part(graph.nodes.length, notes.length);
 }
 
 /** A part of a workflow as it is copied: JSON that can be sent to a colleague. */

@@ -1,7 +1,6 @@
 import { notifications } from "@mantine/notifications";
 import { useMutation, useQuery, useQueryClient } from "@tanstack/react-query";
 import { personQuery, removePerson, tokensQuery } from "../../api/people";
-import { plural } from "../../format/numbers";
 import { Confirm } from "../../parts/Confirm";
 import { peopleText } from "../../text/people";
 
@@ -34,7 +33,7 @@ export function RemoveDialog({ who, onClose }: { who: string; onClose: () => voi
       onConfirm={() => remove.mutate()}
       onClose={onClose}
     >
-      {peopleText.removeHint(theirs === undefined ? peopleText.tokensUnknown : plural(theirs, "API token"))}
+      {peopleText.removeHint(peopleText.tokens(theirs))}
     </Confirm>
   );
 }

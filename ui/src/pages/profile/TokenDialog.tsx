@@ -126,7 +126,7 @@ function Once({ token, onClose }: { token: string; onClose: () => void }) {
           </CopyButton>
         </Group>
         <Text size="sm">{words.onceUse}</Text>
-        <Code block>Authorization: Bearer hmd_…</Code>
+        <Code block>{words.header}</Code>
         <Group justify="flex-end">
           <Button onClick={onClose}>{words.onceClose}</Button>
         </Group>

@@ -81,7 +81,7 @@ function TokenTable({
   owners: boolean;
   onRevoke: (token: Token) => void;
 }) {
-  if (tokens.length === 0) return <Empty title={text.state.none("API token")}>{words.none}</Empty>;
+  if (tokens.length === 0) return <Empty title={text.state.none(words.one)}>{words.none}</Empty>;
   const owner: Column<Token> = { key: "owner", label: words.owner, cell: (token) => token.user };
   const columns: Column<Token>[] = [
     {

@@ -1,7 +1,6 @@
 import { Button, Group, List, Text } from "@mantine/core";
 import { useNow } from "../../app/clock";
 import { useNameOf } from "../../app/names";
-import { plural } from "../../format/numbers";
 import { ago } from "../../format/time";
 import { CodeLink } from "../../parts/CodeLink";
 import { LinkAnchor } from "../../parts/LinkAnchor";
@@ -64,7 +63,7 @@ function When({ cause: { sinceMs, latestMs, times } }: { cause: Cause }) {
   const parts = [
     sinceMs === undefined ? "" : `${text.first} ${ago(sinceMs, now)}`,
     latestMs === undefined || latestMs === sinceMs ? "" : `${text.latest} ${ago(latestMs, now)}`,
-    times === undefined ? "" : text.times(plural(times, "failure")),
+    times === undefined ? "" : text.times(times),
   ];
   return (
     <Text size="sm" c="dimmed">

@@ -13,9 +13,9 @@ import {
   Tooltip,
 } from "@mantine/core";
 import { IconCheck, IconCopy } from "@tabler/icons-react";
-import { useMutation, useQueries } from "@tanstack/react-query";
+import { useMutation, useQueries, useQuery, useQueryClient } from "@tanstack/react-query";
 import { useState } from "react";
-import { connectionQuery } from "../../api/connections";
+import { addressQuery, connectionQuery } from "../../api/connections";
 import { readStatus, type Workflow } from "../../api/workflows";
 import { useMay } from "../../app/session";
 import { graphOf } from "../../editor/graph";
@@ -24,10 +24,13 @@ import { Failure } from "../../parts/Failure";
 import { text as base } from "../../text/en";
 import { workflowText } from "../../text/workflows";
 import {
+  apartAt,
   curlLine,
   entryPoint,
   grpcurlLine,
   messageOf,
+  needsNode,
+  originOf,
   sampleBody,
   sendTest,
   type EntryPoint,
@@ -81,13 +84,15 @@ export function Send({
   const { id } = workflow;
   const [body, setBody] = useState(first ?? (() => sampleBody(entry)));
   const [secret, setSecret] = useState("");
-  const signs = entry.guarded && entry.type === "webhook";
-  const insecure = signs && !window.isSecureContext;
+  const client = useQueryClient();
+  const { data: address = {}, isPending } = useQuery(addressQuery(entry.source));
   const send = useMutation({
     mutationFn: async (): Promise<{ accepted: Followed } | { refused: unknown }> => {
       // A source that refuses a secret says 401 too; that is an answer, and not the end of the session.
       try {
-        const message = messageOf(entry, await sendTest(entry, body, secret), body);
+        // A node of an earlier version does not say it.
+        const at = await client.query(addressQuery(entry.source)).catch(() => ({}));
+        const message = messageOf(entry, await sendTest(entry, at, body, secret), body);
         onSent?.(body);
         return { accepted: { message, entered: message, place: await placeBehind(id) } };
       } catch (error) {
@@ -95,12 +100,13 @@ export function Send({
       }
     },
   });
-  const { origin, hostname } = window.location;
+  const origin = originOf(address, window.location);
+  const apart = apartAt(address, window.location);
   const isGrpc = entry.type === "grpc";
   const may = useMay();
-  const isDenied = isGrpc && !may("publishToSource");
+  const isDenied = needsNode(entry, address) && !may("publishToSource");
   const shell = isGrpc
-    ? { label: text.grpcurl, value: grpcurlLine(entry, hostname, body) }
+    ? apart && { label: text.grpcurl, value: grpcurlLine(entry, apart, body) }
     : { label: text.curl, value: curlLine(entry, origin, body) };
   return (
     <Stack component="section" gap="xs" aria-label={title} maw={900}>
@@ -126,21 +132,18 @@ export function Send({
         />
       )}
       {!workflow.active && <Text size="sm">{text.stopped}</Text>}
-      {insecure && <Text size="sm">{text.insecure}</Text>}
+      {!shell && !isPending && <Text size="sm">{text.noPort}</Text>}
       {isDenied && <Text size="sm">{text.denied}</Text>}
       <Group align="flex-start">
-        <Button
-          autoFocus={isNext}
-          loading={send.isPending}
-          disabled={insecure || isDenied}
-          onClick={() => send.mutate()}
-        >
+        <Button autoFocus={isNext} loading={send.isPending} disabled={isDenied} onClick={() => send.mutate()}>
           {text.send}
         </Button>
-        <details style={{ flex: 1, minWidth: 0 }}>
-          <summary>{shell.label}</summary>
-          <Copied {...shell} />
-        </details>
+        {shell && (
+          <details style={{ flex: 1, minWidth: 0 }}>
+            <summary>{shell.label}</summary>
+            <Copied {...shell} />
+          </details>
+        )}
       </Group>
       {send.data && "refused" in send.data && <Failure error={send.data.refused} />}
       {send.data && "accepted" in send.data && <Accepted id={id} sent={send.data.accepted} />}

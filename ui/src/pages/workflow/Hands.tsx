@@ -5,7 +5,6 @@ import { useMutation } from "@tanstack/react-query";
 import { useState } from "react";
 import { HANDS, lay, skip, type Hand } from "../../api/hands";
 import { asProblem } from "../../api/problem";
-import { plural } from "../../format/numbers";
 import { ActionItem, DANGER } from "../../parts/Action";
 import { Confirm } from "../../parts/Confirm";
 import type { Status } from "../../status/states";
@@ -63,7 +62,7 @@ export function Hands({ workflow, sink, name, next }: Props) {
       </Menu>
       {asked && (
         <Confirm
-          title={text.skipTitle(name, plural(asked.waiting, "message"))}
+          title={text.skipTitle(name, asked.waiting)}
           submit={text.submit}
           danger
           typed={sink.id}

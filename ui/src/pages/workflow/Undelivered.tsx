@@ -2,7 +2,7 @@ import { List, Stack } from "@mantine/core";
 import { useQuery } from "@tanstack/react-query";
 import { causesQuery } from "../../api/deadLetters";
 import { useNameOf } from "../../app/names";
-import { count, plural } from "../../format/numbers";
+import { count } from "../../format/numbers";
 import { LinkAnchor } from "../../parts/LinkAnchor";
 import { Said } from "../../parts/Said";
 import { Ago } from "../../parts/Time";
@@ -24,7 +24,7 @@ export function Undelivered({ workflow, letters }: { workflow: string; letters: 
   return (
     <Stack gap={4} data-testid="undelivered">
       <LinkAnchor size="sm" to="/dead-letters" search={{ workflow }}>
-        {text.dead(plural(letters, "open dead letter"))}
+        {text.dead(letters)}
       </LinkAnchor>
       {data && data.groups.length > 0 && (
         <List size="sm" spacing={4} listStyleType="none" aria-label={text.ofDead}>

@@ -38,6 +38,32 @@ export function entryPoint(source: JsonObject): EntryPoint | undefined {
   };
 }
 
+type Address = Schemas["SourceAddress"];
+
+/** Where the page is. */
+interface Here {
+  readonly protocol: string;
+  readonly hostname: string;
+  readonly origin: string;
+}
+
+/** Host and port of a source that is not reached as the page is. */
+export function apartAt({ host, port }: Address, here: Here): string | undefined {
+  return port == null ? undefined : `${host ?? here.hostname}:${port}`;
+}
+
+/** How the address of a webhook or a GraphQL source begins. */
+export function originOf(address: Address, here: Here): string {
+  const apart = apartAt(address, here);
+  return apart === undefined ? here.origin : `${here.protocol}//${apart}`;
+}
+
+/** Whether the browser cannot be the sender: it speaks no gRPC, reaches no other origin, and signs in a secure context only. */
+export function needsNode(entry: EntryPoint, { port }: Address): boolean {
+  const signs = entry.guarded && entry.type === "webhook";
+  return entry.type === "grpc" || port != null || (signs && !window.isSecureContext);
+}
+
 /** A body that such a source takes. */
 export function sampleBody(entry: EntryPoint): string {
   return entry.type === "graphql"
@@ -67,15 +93,15 @@ export function curlLine(entry: EntryPoint, origin: string, body: string): strin
   return parts.join(" ");
 }
 
-/** The same call for a shell, to the usual port of gRPC. */
-export function grpcurlLine(entry: EntryPoint, host: string, body: string): string {
+/** The same call for a shell. */
+export function grpcurlLine(entry: EntryPoint, address: string, body: string): string {
   const bytes = Array.from(new TextEncoder().encode(body), (byte) => String.fromCodePoint(byte));
   const request = JSON.stringify({ path: entry.path, payload: btoa(bytes.join("")) });
   return [
     "grpcurl -plaintext",
     ...(entry.guarded ? ['-H "x-api-key: $SECRET"'] : []),
     `-d ${quoted(request)}`,
-    quoted(`${host}:50051`),
+    quoted(address),
     "hermod.source.grpc.v1.SourceService/Publish",
   ].join(" ");
 }
@@ -89,9 +115,16 @@ async function signature(secret: string, body: string): Promise<string> {
 }
 
 /** Sends one message as any sender would, and returns the id under which it was accepted. */
-export async function sendTest(entry: EntryPoint, body: string, secret: string): Promise<string> {
-  // A browser does not speak gRPC.
-  if (entry.type === "grpc") return (await publish(entry.source, { payload: body, api_key: secret })).id;
+export async function sendTest(
+  entry: EntryPoint,
+  address: Address,
+  body: string,
+  secret: string,
+): Promise<string> {
+  if (needsNode(entry, address)) {
+    const proof = entry.type === "webhook" ? { secret } : { api_key: secret };
+    return (await publish(entry.source, { payload: body, ...proof })).id;
+  }
   const headers = new Headers({ "Content-Type": "application/json" });
   const made = `test-${Date.now()}-${Math.random().toString(36).slice(2, 8)}`;
   headers.set(entry.idHeader, made);

@@ -3,7 +3,7 @@ import { held, saveEdit } from "../../api/workflows";
 import { parseExact, type JsonObject } from "../../format/exact";
 import { heldBy } from "../workflows/DeleteDialog";
 import { versionWords } from "../workflows/versionWords";
-import { curlLine, entryPoint, grpcurlLine } from "./entry-point";
+import { curlLine, entryPoint, grpcurlLine, originOf } from "./entry-point";
 import { readWorkflowSearch } from "./search";
 
 const read = (text: string) => parseExact(text) as JsonObject;
@@ -68,9 +68,19 @@ test("an entry point is read from the source; a secret is not put into the curl 
 
 test("a gRPC source has a path though it names none, and its line carries the bytes of the message", () => {
   const entry = entryPoint({ type: "grpc", config: { api_key: { $secret: "set" } } });
-  expect(entry && grpcurlLine(entry, "h", "é")).toBe(
+  expect(entry && grpcurlLine(entry, "h:50051", "é")).toBe(
     `grpcurl -plaintext -H "x-api-key: $SECRET" -d '{"path":"/grpc/default","payload":"w6k="}' 'h:50051' hermod.source.grpc.v1.SourceService/Publish`,
   );
+});
+
+test("senders are told the address that they have for themselves", () => {
+  const here = new URL("https://hermod.example:8443");
+  const told = [{}, { port: 8090 }, { port: 8090, host: "[fd00::1]" }];
+  expect(told.map((address) => originOf(address, here))).toEqual([
+    "https://hermod.example:8443",
+    "https://hermod.example:8090",
+    "https://[fd00::1]:8090",
+  ]);
 });
 
 test("the path of a source has one spelling, however it was pasted", () => {

@@ -4,7 +4,6 @@ import { useMutation, useQueryClient } from "@tanstack/react-query";
 import { asProblem } from "../../api/problem";
 import { deleteWorkflow, workflowQuery, type Workflow } from "../../api/workflows";
 import { Confirm } from "../../parts/Confirm";
-import { plural } from "../../format/numbers";
 import { text as base } from "../../text/en";
 import { workflowText } from "../../text/workflows";
 
@@ -53,7 +52,7 @@ export function DeleteDialog({
       {workflow.active && <Text size="sm">{text.running}</Text>}
       {held && (
         <Text size="sm" fw={600} role="alert">
-          {text.holds(plural(held.messages, "message"), plural(held.dead, "dead letter"))}
+          {text.holds(held.messages, held.dead)}
         </Text>
       )}
     </Confirm>

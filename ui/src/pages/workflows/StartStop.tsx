@@ -7,7 +7,6 @@ import { useLive } from "../../app/live";
 import { ActionButton } from "../../parts/Action";
 import { Confirm } from "../../parts/Confirm";
 import { Failure } from "../../parts/Failure";
-import { plural } from "../../format/numbers";
 import { waitingMessages } from "../../status/states";
 import { text as base } from "../../text/en";
 import { workflowText } from "../../text/workflows";
@@ -64,9 +63,7 @@ export function StartStop({ workflow, size = "sm" }: { workflow: Workflow; size?
           {!active && <Readiness workflow={id} />}
           {active && (
             <Text size="sm">
-              {waiting === undefined
-                ? workflowText.stop.unknown
-                : workflowText.stop.waiting(plural(waiting, "message"))}
+              {waiting === undefined ? workflowText.stop.unknown : workflowText.stop.waiting(waiting)}
             </Text>
           )}
           {active && waiting !== 0 && !workflow.draining && (

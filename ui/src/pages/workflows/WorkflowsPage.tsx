@@ -57,7 +57,7 @@ export function WorkflowsPage() {
           <WorkflowRows workflows={rows} within={search} picked={picked} pick={pick} />
         )}
         none={
-          <Empty title={base.state.none("workflow")} action={<Templates onChoose={setTemplate} />}>
+          <Empty title={base.state.none(text.one)} action={<Templates onChoose={setTemplate} />}>
             {text.none}
           </Empty>
         }

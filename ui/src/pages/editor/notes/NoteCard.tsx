@@ -1,8 +1,8 @@
-import { ActionIcon, ColorSwatch, Group, Textarea } from "@mantine/core";
-import { IconGripHorizontal, IconTrash } from "@tabler/icons-react";
+import { IconGripHorizontal } from "@tabler/icons-react";
 import { useState, type FocusEvent, type KeyboardEvent } from "react";
-import { COLOURS, NARROW, paper, WIDE, type Note } from "../../../editor/note";
+import { NARROW, paper, WIDE, type Note } from "../../../editor/note";
 import { noteText as text } from "../../../text/bench";
+import { NoteFields } from "./NoteFields";
 import { useDrag } from "./useDrag";
 import type { NoteActions } from "./useNotes";
 
@@ -60,43 +60,7 @@ export function NoteCard({ note, notes }: { note: Note; notes: NoteActions }) {
       >
         <IconGripHorizontal size={16} aria-hidden />
       </button>
-      <Textarea
-        variant="unstyled"
-        aria-label={text.text}
-        placeholder={text.hint}
-        autosize
-        autoFocus={notes.fresh === id}
-        px={10}
-        value={note.text}
-        onChange={(event) => notes.change(id, { text: event.currentTarget.value }, "text")}
-      />
-      {isActive && (
-        <Group gap={2} px={8} pb={6} className="note-tools">
-          {COLOURS.map((each) => (
-            <ColorSwatch
-              key={each}
-              component="button"
-              type="button"
-              size="2.6em"
-              color={`var(--mantine-color-${each}-filled)`}
-              aria-label={text.colours[each]}
-              aria-pressed={each === colour}
-              style={{ cursor: "pointer", outline: each === colour ? "2px solid currentColor" : undefined }}
-              onClick={() => notes.change(id, { colour: each })}
-            />
-          ))}
-          <ActionIcon
-            variant="subtle"
-            color="red"
-            size="2.6em"
-            ms="auto"
-            aria-label={text.remove}
-            onClick={() => notes.remove(id)}
-          >
-            <IconTrash size={16} />
-          </ActionIcon>
-        </Group>
-      )}
+      <NoteFields note={note} notes={notes} hasTools={isActive} />
       <div className="note-border" title={text.wider} {...draw.handlers} />
     </div>
   );

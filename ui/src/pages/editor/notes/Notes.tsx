@@ -1,7 +1,10 @@
+import { Paper, Stack, Title } from "@mantine/core";
 import { ViewportPortal } from "@xyflow/react";
-import { notesIn } from "../../../editor/note";
+import { notesIn, paper } from "../../../editor/note";
 import type { Json } from "../../../format/exact";
+import { noteText } from "../../../text/bench";
 import { NoteCard } from "./NoteCard";
+import { NoteFields } from "./NoteFields";
 import type { NoteActions } from "./useNotes";
 
 /** Notes beside the graph, to be changed. */
@@ -12,5 +15,21 @@ export function Notes({ of, notes }: { of: Json | undefined; notes: NoteActions 
         <NoteCard key={note.id} note={note} notes={notes} />
       ))}
     </ViewportPortal>
+  );
+}
+
+/** The same where there is no picture. */
+export function ListedNotes({ of, notes }: { of: Json | undefined; notes: NoteActions }) {
+  const all = notesIn(of);
+  if (all.length === 0) return null;
+  return (
+    <Stack gap="xs" mt="md" component="section" aria-label={noteText.title}>
+      <Title order={3}>{noteText.title}</Title>
+      {all.map((note) => (
+        <Paper key={note.id} data-note={note.id} style={paper(note.colour)}>
+          <NoteFields note={note} notes={notes} hasTools />
+        </Paper>
+      ))}
+    </Stack>
   );
 }

@@ -2,7 +2,7 @@ import { useState, type RefObject } from "react";
 import type { CanvasHandle } from "../../../canvas/useKeys";
 import type { DraftStore } from "../../../editor/draft";
 import { USUAL, type Note } from "../../../editor/note";
-import { addNotes, changeNote, removeNotes } from "../../../editor/notes";
+import { addNotes, belowAll, changeNote, removeNotes } from "../../../editor/notes";
 
 /** What can be done to the notes of a draft; each is one step that can be undone. */
 export function useNotes(draft: DraftStore, canvas: RefObject<CanvasHandle | null>) {
@@ -11,20 +11,15 @@ export function useNotes(draft: DraftStore, canvas: RefObject<CanvasHandle | nul
   const [fresh, setFresh] = useState<string>();
   return {
     fresh,
-    /** Puts an empty one into the middle of what is seen. */
+    /** Puts an empty one into the middle of what is seen; where no picture is, below all that is in it. */
     add: () => {
       const { x, y, width, height } = (
         document.querySelector(".canvas") ?? document.body
       ).getBoundingClientRect();
-      const place = canvas.current?.placeAt(x + width / 2, y + height / 3) ?? { x: 0, y: 0 };
+      const middle = canvas.current?.placeAt(x + width / 2, y + height / 3);
       edit((before) => {
-        const note = {
-          text: "",
-          x: place.x - USUAL / 2,
-          y: place.y,
-          width: USUAL,
-          colour: "yellow",
-        } as const;
+        const place = middle ? { x: middle.x - USUAL / 2, y: middle.y } : belowAll(before);
+        const note = { text: "", ...place, width: USUAL, colour: "yellow" } as const;
         const grown = addNotes(before, [note]);
         setFresh(grown.ids[0]);
         return grown.document;

@@ -18,6 +18,7 @@ import { StackTable, type Column } from "../../../parts/StackTable";
 import { At } from "../../../parts/Time";
 import { journeyText } from "../../../text/journey";
 import { messagesText as text } from "../../../text/messages";
+import { unitText } from "../../../text/units";
 import { Journey } from "../journey/Journey";
 import { Panel } from "../Panel";
 import type { WorkflowSearch } from "../search";
@@ -168,7 +169,7 @@ function Rows({
       label: text.column.at,
       cell: ({ message }) =>
         message.at_ms != null && now - message.at_ms < 60_000 ? (
-          `${span(now - message.at_ms)} ago`
+          unitText.ago(span(now - message.at_ms))
         ) : (
           <At ms={message.at_ms} />
         ),

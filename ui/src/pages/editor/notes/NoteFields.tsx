@@ -1,0 +1,51 @@
+import { ActionIcon, ColorSwatch, Group, Textarea } from "@mantine/core";
+import { IconTrash } from "@tabler/icons-react";
+import { COLOURS, type Note } from "../../../editor/note";
+import { noteText as text } from "../../../text/bench";
+import type { NoteActions } from "./useNotes";
+
+/** The text of a note, and below it its colours and its end. */
+export function NoteFields({ note, notes, hasTools }: { note: Note; notes: NoteActions; hasTools: boolean }) {
+  const { id, colour } = note;
+  return (
+    <>
+      <Textarea
+        variant="unstyled"
+        aria-label={text.text}
+        placeholder={text.hint}
+        autosize
+        autoFocus={notes.fresh === id}
+        px={10}
+        value={note.text}
+        onChange={(event) => notes.change(id, { text: event.currentTarget.value }, "text")}
+      />
+      {hasTools && (
+        <Group gap={2} px={8} pb={6} className="note-tools">
+          {COLOURS.map((each) => (
+            <ColorSwatch
+              key={each}
+              component="button"
+              type="button"
+              size="2.6em"
+              color={`var(--mantine-color-${each}-filled)`}
+              aria-label={text.colours[each]}
+              aria-pressed={each === colour}
+              style={{ cursor: "pointer", outline: each === colour ? "2px solid currentColor" : undefined }}
+              onClick={() => notes.change(id, { colour: each })}
+            />
+          ))}
+          <ActionIcon
+            variant="subtle"
+            color="red"
+            size="2.6em"
+            ms="auto"
+            aria-label={text.remove}
+            onClick={() => notes.remove(id)}
+          >
+            <IconTrash size={16} />
+          </ActionIcon>
+        </Group>
+      )}
+    </>
+  );
+}
