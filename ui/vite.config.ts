@@ -9,6 +9,8 @@ import { defineConfig } from "vitest/config";
 /** Where `npm run dev` finds a node. */
 const node = process.env["HERMOD_SERVER"] ?? "http://127.0.0.1:8080";
 
+const PAGE = "dist/index.html";
+
 const PACKED = /\.(br|gz)$/;
 
 /** Classes of components, as Mantine names them. */
@@ -35,8 +37,8 @@ function prune(): void {
     const renamed = name.replace(/-[^-]*\.css$/, `-${hash}.css`);
     unlinkSync(`dist/assets/${name}`);
     writeFileSync(`dist/assets/${renamed}`, text);
-    const page = readFileSync("dist/index.html", "utf8");
-    writeFileSync("dist/index.html", page.replaceAll(name, renamed));
+    const page = readFileSync(PAGE, "utf8");
+    writeFileSync(PAGE, page.replaceAll(name, renamed));
   }
 }
 
@@ -47,9 +49,11 @@ function packed(): Plugin {
     apply: "build",
     closeBundle() {
       prune();
-      const files = readdirSync("dist", { recursive: true, withFileTypes: true });
-      for (const file of files.filter((each) => each.isFile() && !PACKED.test(each.name))) {
-        const path = `${file.parentPath}/${file.name}`;
+      const paths = readdirSync("dist", { recursive: true, withFileTypes: true })
+        .filter((each) => each.isFile() && !PACKED.test(each.name))
+        .map((each) => `${each.parentPath}/${each.name}`);
+      // The page is packed last: `scripts/ui` knows by it that a build has come to its end.
+      for (const path of [...paths.filter((each) => each !== PAGE), PAGE]) {
         const bytes = readFileSync(path);
         writeFileSync(`${path}.br`, brotliCompressSync(bytes));
         // Over plain HTTP browsers take nothing smaller.
@@ -69,7 +73,7 @@ const SHARED = new RegExp(
 /** What only those need who fill a form in. */
 const FORMS = new RegExp(
   "@mantine/core/.*/(TagsInput|Select|MultiSelect|Autocomplete|Combobox|Pill|PillsInput|NumberInput|NativeSelect|Switch|Pagination)/" +
-    "|/src/forms/(containers|scalars|Field|schema|JsonText|ProgramField|Keys|NewId|suggest|placed|drafts|Listing)|/src/parts/(listing|bulk|labels/Tags(Field|Dialog))|/src/text/(editor|people|schemas|settings)",
+    "|/src/forms/(containers|scalars|Field|schema|JsonText|ProgramField|Keys|NewId|suggest|placed|drafts|Listing)|/src/editor/described|/src/parts/(listing|bulk|labels/Tags(Field|Dialog))|/src/text/(editor|people|schemas|settings)",
 );
 const groups = [
   { name: "frame", tags: ["$initial" as const] },
@@ -80,7 +84,7 @@ const groups = [
   // Of pages that lead to each other.
   {
     name: "pages",
-    test: /\/src\/(pages\/(workflows?\/(?!copies|journey\/(Journey|Steps|Payload))|dead-letters\/letters)|canvas\/useEnds)/,
+    test: /\/src\/(pages\/(workflows?\/(?!copies|journey\/(Journey|Steps|Payload))|dead-letters\/letters)|canvas\/(useEnds|faces))/,
     minShareCount: 2,
     maxModuleSize: 50_000,
   },

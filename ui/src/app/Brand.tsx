@@ -5,7 +5,10 @@ import { text } from "../text/en";
 export function Brand() {
   return (
     <Group gap={8} wrap="nowrap">
-      <img src="/favicon.svg" alt="" width={24} height={24} />
+      <svg viewBox="0 0 32 32" width={24} height={24} aria-hidden>
+        <rect width="32" height="32" rx="7" fill="#087f5b" />
+        <path d="M8 8v16M24 8v16M8 16h16" stroke="#fff" strokeWidth={3.4} strokeLinecap="round" />
+      </svg>
       <Text fw={700} size="lg">
         {text.product}
       </Text>
