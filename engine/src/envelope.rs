@@ -199,14 +199,25 @@ fn put_names<'a>(kind: u8, names: impl Iterator<Item = &'a Text> + Clone, out: &
     }
 }
 
+/// When a message came in.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct TakenIn {
+    /// Milliseconds since 1970.
+    pub(crate) ms: i64,
+    /// Whether it was a dead letter since.
+    pub(crate) is_put_back: bool,
+}
+
 /// Reads when a message came in, and nothing else of it.
-pub(crate) fn taken_in_ms(record: &Bytes) -> Option<i64> {
+pub(crate) fn taken_in(record: &Bytes) -> Option<TakenIn> {
     let mut fields = Fields::new(record);
-    // Format, operation and flags stand before it.
-    for _ in 0..3 {
+    // Format and operation stand before the flags.
+    for _ in 0..2 {
         fields.u8().ok()?;
     }
-    fields.i64().ok()
+    let is_put_back = fields.u8().ok()? & HAS_REPLAY_OF != 0;
+    let ms = fields.i64().ok()?;
+    Some(TakenIn { ms, is_put_back })
 }
 
 /// Reads the message that a record of a buffer's stream holds: for tools that look into the log.

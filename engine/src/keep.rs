@@ -88,9 +88,6 @@ impl Keep {
         let by_size = low.saturating_sub(self.plan.bytes.min(room) / each);
         let from = first.max(by_size);
         let oldest = clock::now_ms() - i64::try_from(self.plan.for_ms).unwrap_or(i64::MAX);
-        if seek::time_at(log, stream, from).is_some_and(|time| time >= oldest) {
-            return from;
-        }
         seek::first_at(log, stream, (from, low), oldest)
     }
 }
