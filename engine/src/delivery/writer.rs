@@ -243,7 +243,10 @@ impl Delivery {
                     dead.push(self.entry(attempt, ErrorKind::Unavailable, &reason));
                 }
                 Outcome::Retry { reason, after } => {
-                    self.count_failure();
+                    // What stands behind a rejected message was not tried: that is no failure, and no outage.
+                    if !rejected {
+                        self.count_failure();
+                    }
                     retried = true;
                     wait = wait.max(after.unwrap_or_default());
                     blocked.get_or_insert(reason);
@@ -252,7 +255,6 @@ impl Delivery {
             }
         }
         let moved = written > 0 || !dead.is_empty();
-        // What stands behind a rejected message was not tried; that is no outage.
         let down = retried && !rejected;
         if down {
             self.is_away.store(true, Ordering::Relaxed);

@@ -1,3 +1,4 @@
+use hermod_testkit::{Answer, Http};
 use serde_json::{Value, json};
 
 use crate::{
@@ -324,4 +325,27 @@ fn i3_a_mapping_carries_numbers_as_written_and_drops_no_key_that_stands_twice() 
         letter["reason"].as_str().unwrap().contains("`/a/k`"),
         "{letter}"
     );
+}
+
+#[test]
+fn messages_that_wait_behind_a_refused_one_are_not_counted_as_failures() {
+    let service = Http::start_with(|_| Answer::status(422));
+    let mut document = webhook_to_file();
+    document["sinks"][0] = json!({
+        "id": "file", "type": "http", "config": {"url": service.url("/")},
+        "batch": {"wait": "500ms"}, "retry": {"max_retries": 0},
+    });
+    let directory = directory_with(&document);
+    let node = Node::run(directory.path(), "w.json");
+    post_rejected(&node, 10);
+    wait_for_open(directory.path(), 10);
+    let metrics = get(node.address, "/metrics");
+    let counted =
+        "hermod_engine_sink_write_errors_total{sink_id=\"file\",workflow_id=\"orders\"} 10\n";
+    assert!(
+        text(&metrics.body).contains(counted),
+        "{}",
+        text(&metrics.body)
+    );
+    node.stop();
 }
