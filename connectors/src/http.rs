@@ -36,7 +36,7 @@ use self::{
     answer::{Answer, Own},
     body::{BatchBody, content_type, key_of},
 };
-use crate::connection::web::{Body, Credentials, shown};
+use crate::connection::web::{Body, Credentials, shown, why};
 
 pub(crate) use answer::{failure, retry_after};
 pub use config::{HttpMethod, HttpMode, HttpOptions, HttpSinkConfig};
@@ -232,8 +232,7 @@ impl HttpSink {
                 "failed"
             };
             let message = format!("{} {what}", self.request());
-            // I10: the address in the client's own errors has its query.
-            ConnectorError::new(ErrorKind::Unavailable, message).with_source(error.without_url())
+            ConnectorError::new(ErrorKind::Unavailable, message).with_source(why(error))
         };
         let mut response = self
             .client

@@ -359,6 +359,8 @@ async fn case_http7_every_failure_of_the_network_is_worth_another_try() {
     server.kill();
     let error = sink.write(&texts(&["1"])).await.unwrap_err();
     assert_eq!(error.kind(), ErrorKind::Unavailable);
+    let cause = std::error::Error::source(&error).unwrap().to_string();
+    assert!(cause.starts_with("Connection refused"), "{cause}");
     let error = factory(&config).probe().await.unwrap_err();
     assert_eq!(error.kind(), ErrorKind::Unavailable);
 

@@ -1,6 +1,6 @@
 //! What all that speaks to web services needs alike: the client, its headers, and answers that are read up to a limit.
 
-use std::time::Duration;
+use std::{error::Error, iter::successors, time::Duration};
 
 use bytes::{Bytes, BytesMut};
 use hermod_sdk::{ConnectorError, ErrorKind, RefusalKind};
@@ -141,6 +141,25 @@ impl Body {
             cut,
         })
     }
+}
+
+/// Says why a request has failed, without the layers of the client that only say that it has. The address is left out: its query may be a secret (I10).
+pub(crate) fn why(error: reqwest::Error) -> String {
+    const LAYERS: [&str; 3] = [
+        "error sending request",
+        "client error (",
+        "tcp connect error",
+    ];
+    let error = error.without_url();
+    let all = successors(Some(&error as &dyn Error), |&error| error.source());
+    let telling: Vec<String> = all
+        .map(ToString::to_string)
+        .filter(|said| !LAYERS.iter().any(|layer| said.starts_with(layer)))
+        .collect();
+    if telling.is_empty() {
+        return error.to_string();
+    }
+    telling.join(": ")
 }
 
 /// Returns an address without user, password, query and fragment.

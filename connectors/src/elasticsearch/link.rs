@@ -20,7 +20,7 @@ use crate::{
         access::{AuthSettings, TlsSettings},
         proxy::ProxySettings,
         tls::{Trust, Versions, client_config_as},
-        web::{Body, Credentials, Headers, Way, shown},
+        web::{Body, Credentials, Headers, Way, shown, why},
     },
     http::{failure, retry_after},
 };
@@ -235,10 +235,9 @@ impl Node {
         } else {
             format!("`{node}` has ended the connection without an answer")
         };
-        // I10: the address in the client's own errors may have more than its host.
         let error = ConnectorError::new(ErrorKind::Unavailable, message);
         Silence {
-            error: error.with_source(cause.without_url()),
+            error: error.with_source(why(cause)),
             is_broken_off,
             is_encrypted: self.url.scheme() == "https",
         }

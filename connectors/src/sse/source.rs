@@ -25,7 +25,7 @@ use crate::{
     connection::{
         relay::{Outlet, Relay},
         steps::Steps,
-        web::{Body, Credentials, last_part, shown},
+        web::{Body, Credentials, last_part, shown, why},
     },
     http::refusal,
 };
@@ -150,7 +150,7 @@ impl Listener {
 
     fn lost(&self, error: reqwest::Error) -> ConnectorError {
         let message = format!("no stream from `{}`", shown(&self.url));
-        ConnectorError::new(ErrorKind::Unavailable, message).with_source(error.without_url())
+        ConnectorError::new(ErrorKind::Unavailable, message).with_source(why(error))
     }
 
     async fn run(mut self, outlet: Outlet<SsePosition>) {

@@ -21,7 +21,7 @@ use super::{
 use crate::{
     connection::{
         service::set_parameter,
-        web::{Body, Credentials, shown},
+        web::{Body, Credentials, shown, why},
     },
     http::{answer::failure, refusal},
 };
@@ -173,7 +173,7 @@ impl Asker {
         };
         let failed = |error: reqwest::Error| {
             let message = format!("`{}` cannot be reached", shown(&ask.url));
-            ConnectorError::new(ErrorKind::Unavailable, message).with_source(error.without_url())
+            ConnectorError::new(ErrorKind::Unavailable, message).with_source(why(error))
         };
         let mut response = request.send().await.map_err(failed)?;
         let status = response.status();
