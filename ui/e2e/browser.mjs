@@ -115,7 +115,7 @@ export async function faults(page, within) {
 }
 
 /** In the page: waits until colours have changed, also those that elements hand down to the next. */
-async function still() {
+export async function still() {
   for (let calm = 0; calm < 3;) {
     await new Promise(window.requestAnimationFrame);
     const changes = document.getAnimations().some((each) => each instanceof window.CSSTransition);

@@ -2,7 +2,7 @@
 // A second argument leaves only pages whose address matches it: `npm run screenshots -- DIRECTORY '^/(alerts|settings)'`.
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
-import { NARROW, THEMES, WIDE, ask, launch, open, setUp, visitor } from "./browser.mjs";
+import { NARROW, THEMES, WIDE, ask, launch, open, setUp, still, visitor } from "./browser.mjs";
 import { furnish, WORKFLOWS } from "./furnish.mjs";
 import { startNode } from "./node.mjs";
 import { OUTSIDE, placesOf } from "./places.mjs";
@@ -30,6 +30,7 @@ async function shoot(page, { path, open: act }, name) {
       // The head of a page that was scrolled would stand in the middle of the picture.
       await page.evaluate(() => window.scrollTo(0, 0));
       await page.waitForTimeout(250);
+      await page.evaluate(still);
       const file = `${name}-${colorScheme}-${viewport.width}.png`;
       await page.screenshot({ path: join(target, file), fullPage: true, timeout: 60_000 });
     }

@@ -54,18 +54,22 @@ test("a workflow with a webhook, GraphQL and gRPC is sent a message at each; a w
   await at("calls").getByLabel("Test message").fill('{"total": 12.50}');
   for (const { id } of SOURCES) {
     await send(id);
-    await at(id).getByTestId("accepted").getByText("Delivered").waitFor();
+    await at(id).getByTestId("accepted").locator("[data-end=delivered]").waitFor();
   }
   const lines = readFileSync(join(node.directory, "lines.ndjson"), "utf8").trim().split("\n");
   assert.deepEqual([lines.length, lines.at(-1)], [3, '{"total": 12.50}']);
   assert.deepEqual(await looks(page), []);
+
+  await open(page, "/sources/hook");
+  await page.getByRole("button", { name: "Send a test message" }).click();
+  await page.getByTestId("accepted").locator("[data-end=delivered]").waitFor();
 });
 
 test("where senders have an address of their own it is the one that is shown, and test messages arrive", async (t) => {
   const { node, at, send } = await running(t, ["--ingress-listen=127.0.0.1:0"]);
   for (const id of ["hook", "graph"]) {
     await send(id);
-    await at(id).getByTestId("accepted").getByText("Delivered").waitFor();
+    await at(id).getByTestId("accepted").locator("[data-end=delivered]").waitFor();
   }
   const shown = await at("hook").locator("pre").first().innerText();
   assert.notEqual(new URL(shown).origin, node.origin);

@@ -1,11 +1,12 @@
 // The gallery: each template asks for what its ends need, and those that are tried with real servers carry messages.
 import assert from "node:assert/strict";
-import { writeFileSync } from "node:fs";
+import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { createServer } from "node:http";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { ask, launch, open, setUp, visitor } from "./browser.mjs";
-import { until } from "./furnish.mjs";
+import { refusingService, takingService } from "./fleet.mjs";
+import { post, until } from "./furnish.mjs";
 import { startNode } from "./node.mjs";
 import { startPostgres } from "./postgres.mjs";
 import { startRedis } from "./redis.mjs";
@@ -62,6 +63,28 @@ async function arrived(id, count, name) {
   return server.sql(`SELECT data->>'${name}' FROM ${id.replaceAll("-", "_")} ORDER BY 1`).trim();
 }
 
+/** Waits until a file of a template has a line, and returns what it has. */
+async function written(name) {
+  const path = join(node.directory, "data", `${name}.ndjson`);
+  for (let looks = 0; looks < 100; looks += 1) {
+    const text = existsSync(path) ? readFileSync(path, "utf8") : "";
+    if (text.endsWith("\n")) return text.trim();
+    await page.waitForTimeout(200);
+  }
+  throw new Error(`nothing comes to ${path}`);
+}
+
+/** Takes a card of the gallery that asks for the address of a service, and posts to what it makes. */
+async function posted(title, id, url, bodies) {
+  await choose("All templates, explained");
+  await page.getByRole("dialog").getByRole("button", { name: title }).click();
+  await page.getByLabel("Address of the service").fill(url);
+  await button("Make and start").click();
+  await page.getByRole("heading", { name: id, level: 1 }).waitFor();
+  await until(page, id, (status) => status.state === "running");
+  await post(node, id, bodies);
+}
+
 test("whatever a kind cannot do without is asked for, in each template", async () => {
   const { data: connectors } = await ask(page, "GET", "/api/connectors");
   for (const title of ["Broker → database", "Webhook → broker", "Webhook → bucket", "Database → broker"]) {
@@ -83,12 +106,16 @@ test("what is posted comes through a stream of Redis into a table", async () => 
   await inRedis("sinks");
   await start("webhook-to-broker");
   await button("Send a test message").click();
-  await page.getByTestId("accepted").getByText("Delivered").first().waitFor();
+  await page.getByTestId("accepted").locator("[data-end=delivered]").waitFor();
   await choose("Broker → database");
   await inRedis("sources");
   await toDatabase();
   await start("broker-to-database");
   assert.equal(await arrived("broker-to-database", 1, "note"), "hello");
+  await choose("Broker → file");
+  await inRedis("sources");
+  await start("broker-to-file");
+  assert.match(await written("broker-to-file"), /hello/);
 });
 
 test("a CSV file comes into a table, with a setting that few need", async () => {
@@ -116,4 +143,35 @@ test("the records of a web service come into a table", async (t) => {
   await toDatabase();
   await start("service-to-database");
   assert.equal(await arrived("service-to-database", 1, "item"), "book");
+});
+
+test("what is posted comes into a table", async () => {
+  await choose("Webhook → database");
+  await toDatabase();
+  await start("webhook-to-database");
+  await button("Send a test message").click();
+  assert.equal(await arrived("webhook-to-database", 1, "note"), "hello");
+});
+
+test("large orders are routed to a service, and small ones into a file", async (t) => {
+  const taken = [];
+  const service = await takingService((body) => taken.push(body));
+  t.after(() => service.close());
+  await posted("Routing by a field", "routing", service.url, ['{"total":5000}', '{"total":5}']);
+  await until(page, "routing", ({ sinks }) => sinks.every((sink) => sink.delivered === 1));
+  assert.deepEqual([taken, await written("routing-rest")], [['{"total":5000}'], '{"total":5}']);
+});
+
+test("a file takes over from a service that is away", async () => {
+  const service = await takingService();
+  service.close();
+  await posted("With a fallback", "with-fallback", service.url, ['{"total":5}']);
+  assert.equal(await written("with-fallback-aside"), '{"total":5}');
+});
+
+test("a file has what a service refuses, with the reason", async (t) => {
+  const service = await refusingService();
+  t.after(() => service.close());
+  await posted("With a dead letter sink", "with-dead-letters", service.url, ['{"total":-5}']);
+  assert.match(await written("with-dead-letters-letters"), /400 Bad Request/);
 });

@@ -36,7 +36,8 @@ export function whereOf(connection: Json | undefined): string {
     said("url") ||
     (table && database ? unitText.tableOn(table, database) : table || database) ||
     said("schedule") ||
-    (rate && unitText.eachSecond(rate))
+    // A generator without a rate makes as many as are taken.
+    (Number(rate) > 0 ? unitText.eachSecond(rate) : "")
   );
 }
 

@@ -17,6 +17,9 @@ const AXIS_PX = 52;
 
 const HEIGHT_PX = 110;
 
+/** What has lasted longer than so many pixels is a band. */
+const BAND_PX = 3;
+
 /** Hours and minutes; with seconds where the lines are less than a minute apart, and days where they are far apart. */
 function labels(at: readonly number[], zone: Zone): string[] {
   const [first = 0, second = Infinity] = at;
@@ -27,6 +30,12 @@ function labels(at: readonly number[], zone: Zone): string[] {
     return time.slice(11, step < 60 ? 19 : 16);
   });
 }
+
+/** Half of a time below a chart, in pixels. */
+const HALF_LABEL_PX = 22;
+
+/** Whether the label of a time has room before the chart's end. */
+const fits = (chart: UPlot, time = 0) => AXIS_PX + chart.valToPos(time, "x") + HALF_LABEL_PX <= chart.width;
 
 interface Props {
   readonly curve: Curve;
@@ -63,7 +72,12 @@ export function Chart({ curve: { label, unit, values }, times, events, onPick }:
         padding: [8, 0, 0, 0],
         scales: { y: { range: (_, __, most) => [0, Math.max(most, 1) * 1.1] } },
         axes: [
-          { ...axis, size: 22, values: (_, at) => labels(at, zone) },
+          {
+            ...axis,
+            size: 22,
+            values: (chart, at) =>
+              labels(at, zone).map((label, index) => (fits(chart, at[index]) ? label : "")),
+          },
           { ...axis, size: AXIS_PX, values: (_, at) => at.map((value) => figure(value, unit)) },
         ],
         series: [{}, { stroke: line, width: 1.5, points: { show: false } }],
@@ -120,17 +134,31 @@ function Marks({
 }) {
   if (to <= from || width <= 0) return null;
   const at = (ms: number) => AXIS_PX + Math.min(1, Math.max(0, (ms / 1000 - from) / (to - from))) * width;
-  return events.map((event) => {
+  const placed = events.map((event) => {
     const left = at(event.at_ms);
-    const right = at(event.until_ms ?? to * 1000);
-    const isBand = right - left > 3;
-    return (
-      <span
-        key={`${event.at_ms} ${event.kind} ${event.workflow ?? ""} ${event.part ?? ""}`}
-        title={happened(event)}
-        className={classes[isBand ? "band" : "mark"]}
-        style={isBand ? { left, width: right - left } : { left }}
-      />
-    );
+    return {
+      key: `${event.at_ms} ${event.kind} ${event.workflow ?? ""} ${event.part ?? ""}`,
+      title: happened(event),
+      left,
+      lasts: at(event.until_ms ?? to * 1000) - left,
+    };
   });
+  const bands = placed.filter(({ lasts }) => lasts > BAND_PX);
+  return (
+    <>
+      <div className={classes["shade"]}>
+        {bands.map(({ key, left, lasts }) => (
+          <span key={key} style={{ left, width: lasts }} />
+        ))}
+      </div>
+      {placed.map(({ key, title, left, lasts }) => (
+        <span
+          key={key}
+          title={title}
+          className={classes[lasts > BAND_PX ? "band" : "mark"]}
+          style={lasts > BAND_PX ? { left, width: lasts } : { left }}
+        />
+      ))}
+    </>
+  );
 }

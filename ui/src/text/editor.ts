@@ -163,7 +163,7 @@ export const editorText = {
   problems: {
     title: "What is missing or wrong",
     some: (count: number) => (count === 1 ? "1 thing to mend" : `${count} things to mend`),
-    notes: (count: number) => (count === 1 ? "1 note" : `${count} notes`),
+    notes: (count: number) => plural(count, "hint"),
   },
   tool: {
     undo: "Undo",

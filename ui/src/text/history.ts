@@ -125,6 +125,6 @@ export const historyText = {
     silent: (nodes: string) => `What ${nodes} did is missing: no answer.`,
     table: "As a table",
     time: "Time",
-    gathering: "Charts begin after half a minute.",
+    gathering: "Charts begin once something has run for half a minute in this time.",
   },
 } as const;

@@ -4,8 +4,7 @@ import { plural } from "../format/numbers";
 export const messagesText = {
   title: "Messages",
   contains: "With this text in id, key or payload",
-  around: "Around",
-  aroundAll: "Any time",
+  anyTime: "Any time",
   none: "No message fits",
   noneKept: "Messages are let go of once every sink has them",
   noneKeptHint:

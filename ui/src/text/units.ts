@@ -12,3 +12,12 @@ export const unitText = {
   all: (conditions: readonly string[]) => conditions.join(" and "),
   line: (number: number) => `(line ${number})`,
 } as const;
+
+/** Words of fields that take a time. */
+export const timeText = {
+  from: "From",
+  until: "Until",
+  shape: "2026-11-25 03:04",
+  hint: "A date, RFC 3339 or seconds since 1970",
+  wrong: "This is no time. For example 2026-11-25 03:04, or 2026-11-25T03:04:05Z.",
+} as const;

@@ -6,6 +6,8 @@ export const workflowText = {
   none: "A workflow takes messages from a source, may change them, and brings them to sinks. Begin with one that works, and change it afterwards.",
   create: "New workflow",
   import: "Import",
+  gallery: "Templates",
+  galleryOpen: "All templates, explained",
   scratch: "From scratch",
   scratchHint: "Choose what starts it, then what happens.",
   begun: {
@@ -150,6 +152,18 @@ export const workflowText = {
       hint: "Each HTTP POST is kept safe and then sent on to another service.",
       field: "Address of the service",
       fieldHint: "http or https. It gets one POST per message.",
+    },
+    routing: {
+      title: "Routing by a field",
+      hint: "Of what is posted, messages with a total above 1000 go on to a web service, and the rest into a file.",
+    },
+    fallback: {
+      title: "With a fallback",
+      hint: "What is posted goes on to a web service, and into a file while that is away.",
+    },
+    deadLetters: {
+      title: "With a dead letter sink",
+      hint: "What is posted goes on to a web service; a file has a copy of each message that it refuses.",
     },
   },
   start: {

@@ -1,10 +1,11 @@
 import { Button, Group, TextInput } from "@mantine/core";
 import { useState } from "react";
 import { useZone } from "../../app/clock";
+import { givenTime } from "../../format/givenTime";
 import { absolute, type Zone } from "../../format/time";
 import { audit as words } from "../../text/audit";
 import { text } from "../../text/en";
-import { givenTime } from "./givenTime";
+import { timeText } from "../../text/units";
 import type { AuditSearch } from "./search";
 
 const TEXTS = ["user", "action", "kind", "id"] as const;
@@ -51,13 +52,13 @@ export function Filter({ search, go }: { search: AuditSearch; go: (search: Audit
           return (
             <TextInput
               key={name}
-              label={words[name]}
-              title={isTime ? words.timeHint : words.exact}
-              placeholder={isTime ? words.timeShape : undefined}
+              label={isTime ? timeText[name] : words[name]}
+              title={isTime ? timeText.hint : words.exact}
+              placeholder={isTime ? timeText.shape : undefined}
               value={typed[name]}
               w={{ base: "calc(50% - 6px)", xs: isTime ? 190 : 140 }}
               maxLength={200}
-              error={wrong.includes(name) ? words.badTime : undefined}
+              error={wrong.includes(name) ? timeText.wrong : undefined}
               onChange={(event) => {
                 const { value } = event.currentTarget;
                 setTyped((before) => ({ ...before, [name]: value }));

@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { auditPage } from "../../api/audit";
 import { changes } from "../../format/changes";
 import { detailsOf } from "./changes";
-import { givenTime } from "./givenTime";
+import { givenTime } from "../../format/givenTime";
 import { auditSearch } from "./search";
 
 const PAGE =

@@ -16,6 +16,7 @@ import { connectionText as text } from "../../text/connections";
 import { text as base } from "../../text/en";
 import { Uses } from "./Doing";
 import { EditConnection } from "./EditConnection";
+import { SendToSource } from "./SendToSource";
 
 /** One source or sink. */
 export function ConnectionPage({ side, id }: { side: Side; id: string }) {
@@ -30,6 +31,7 @@ export function ConnectionPage({ side, id }: { side: Side; id: string }) {
       {query.data && <Labels kind={side} id={id} document={query.data.document} />}
       <UsedBy side={side} id={id} />
       <Loaded query={query}>{(held) => <EditConnection side={side} id={id} held={held} />}</Loaded>
+      {side === "sources" && query.data && <SendToSource id={id} document={query.data.document} />}
       <Past whose={side === "sources" ? { source: id } : { sink: id }} />
     </Page>
   );

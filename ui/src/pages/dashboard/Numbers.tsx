@@ -6,7 +6,7 @@ import { historyQuery, type Range } from "../../api/history";
 import type { Judged } from "../../app/verdicts";
 import { bytes, count, rate } from "../../format/numbers";
 import { span } from "../../format/time";
-import { rates } from "../../history/curves";
+import { begun, rates } from "../../history/curves";
 import { Spark } from "../../history/Spark";
 import { LinkAnchor } from "../../parts/LinkAnchor";
 import { dashboardText } from "../../text/dashboard";
@@ -16,7 +16,7 @@ const words = dashboardText.numbers;
 
 /** What moves, waits and fails in all, with how it was over the last hours. */
 export function Numbers({ judged, range }: { judged: readonly Judged[]; range: Range }) {
-  const { data: history } = useQuery(historyQuery({}, range));
+  const { data: history } = useQuery({ ...historyQuery({}, range), select: begun });
   const { data: cluster } = useQuery(clusterQuery);
   const now = sums(judged);
   const [fullest] = byRoom(cluster?.members ?? []);

@@ -108,7 +108,9 @@ export function GraphList({
   }
   return (
     <Stack gap="md">
-      <StackTable label={text.nodes} rows={graph.nodes} columns={nodes} rowKey={({ id }) => id} />
+      {graph.nodes.length > 0 && (
+        <StackTable label={text.nodes} rows={graph.nodes} columns={nodes} rowKey={({ id }) => id} />
+      )}
       {graph.edges.length > 0 && (
         <StackTable label={text.edges} rows={graph.edges} columns={edges} rowKey={({ id }) => id} />
       )}

@@ -11,6 +11,7 @@ import {
   type SchemaVersion,
   type SchemaView,
 } from "../../api/schemas";
+import { parseExact, printExact } from "../../format/exact";
 import { Diff } from "../../forms/Diff";
 import { ActionButton } from "../../parts/Action";
 import { Confirm } from "../../parts/Confirm";
@@ -31,8 +32,13 @@ export function SchemaPage() {
       <Loaded query={query}>
         {({ document }) => (
           <Text size="sm" c="dimmed">
-            {[document.owner, document.description].filter((each) => each != null).join(" · ")}{" "}
-            {text.column.compatibility}: {document.compatibility.replace("_", ", ")}
+            {[
+              document.owner,
+              document.description,
+              `${text.column.compatibility}: ${document.compatibility.replace("_", ", ")}`,
+            ]
+              .filter(Boolean)
+              .join(" · ")}
           </Text>
         )}
       </Loaded>
@@ -68,6 +74,15 @@ function UsedBy({ id }: { id: string }) {
   );
 }
 
+/** JSON that came on one line, on several; anything else as it was written. */
+function readable(schema: string): string {
+  try {
+    return schema.trim().includes("\n") ? schema : printExact(parseExact(schema));
+  } catch {
+    return schema;
+  }
+}
+
 /** What a version says, and what it changed. */
 function Versions({ versions }: { versions: readonly SchemaVersion[] }) {
   const [chosen, setChosen] = useState<string>();
@@ -91,11 +106,15 @@ function Versions({ versions }: { versions: readonly SchemaVersion[] }) {
         </Text>
       </Group>
       <Code block tabIndex={0}>
-        {shown.schema}
+        {readable(shown.schema)}
       </Code>
       <Title order={2}>{text.changes(shown.version)}</Title>
       {before ? (
-        <Diff before={before.schema} after={shown.schema} label={text.changes(shown.version)} />
+        <Diff
+          before={readable(before.schema)}
+          after={readable(shown.schema)}
+          label={text.changes(shown.version)}
+        />
       ) : (
         <Text c="dimmed">{text.first}</Text>
       )}

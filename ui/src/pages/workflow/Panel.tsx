@@ -18,8 +18,12 @@ export function Panel({
   const place = useRef<HTMLDivElement>(null);
   useEffect(() => {
     const before = document.activeElement;
-    // Whoever has come by an address has opened nothing.
-    if (before === document.body || !canFocus(before)) return;
+    // Whoever has come by an address has opened nothing, but wants to see it: on a phone it stands below the graph.
+    if (before === document.body || !canFocus(before)) {
+      const top = place.current?.getBoundingClientRect().top ?? 0;
+      if (top > window.innerHeight) place.current?.scrollIntoView({ block: "center" });
+      return;
+    }
     place.current?.focus();
     return () => before.focus({ preventScroll: true });
   }, []);

@@ -14,6 +14,9 @@ export interface WorkflowSearch extends PastSearch {
   node?: string;
   edge?: string;
   contains?: string;
+  /** Between which times messages came in, in milliseconds since 1970. */
+  since?: number;
+  until?: number;
   /** The message that is followed: a dead letter, `NODE:NUMBER`, or any by its id. */
   journey?: string;
   message?: string;
@@ -21,7 +24,7 @@ export interface WorkflowSearch extends PastSearch {
   view?: "picture" | "table";
 }
 
-const version = (value: unknown): number | undefined => {
+const positive = (value: unknown): number | undefined => {
   const number = Number(value);
   return value !== undefined && Number.isInteger(number) && number > 0 ? number : undefined;
 };
@@ -29,7 +32,7 @@ const version = (value: unknown): number | undefined => {
 /** Reads it from an address. What makes no sense is left out. */
 export function readWorkflowSearch(search: Record<string, unknown>): WorkflowSearch {
   const tab = TABS.find((each) => each === search["tab"] && each !== "live");
-  const [from, to] = [version(search["from"]), version(search["to"])];
+  const [from, to, since, until] = ["from", "to", "since", "until"].map((name) => positive(search[name]));
   const view = (["picture", "table"] as const).find((each) => each === search["view"]);
   const { journey, ...rest } = {
     ...said(search, "node"),
@@ -44,6 +47,8 @@ export function readWorkflowSearch(search: Record<string, unknown>): WorkflowSea
     ...(tab ? { tab } : {}),
     ...(from === undefined ? {} : { from }),
     ...(to === undefined ? {} : { to }),
+    ...(since === undefined ? {} : { since }),
+    ...(until === undefined ? {} : { until }),
     ...(view ? { view } : {}),
     ...(journey !== undefined && letterOf(journey) ? { journey } : {}),
   };

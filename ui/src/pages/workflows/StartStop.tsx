@@ -66,7 +66,7 @@ export function StartStop({ workflow, size = "sm" }: { workflow: Workflow; size?
               {waiting === undefined ? workflowText.stop.unknown : workflowText.stop.waiting(waiting)}
             </Text>
           )}
-          {active && waiting !== 0 && !workflow.draining && (
+          {active && !workflow.draining && (
             <Checkbox
               label={workflowText.stop.drain}
               description={workflowText.stop.drains}

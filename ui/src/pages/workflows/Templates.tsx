@@ -12,10 +12,14 @@ import { Failure } from "../../parts/Failure";
 import { LinkAnchor } from "../../parts/LinkAnchor";
 import { text as base } from "../../text/en";
 import { workflowText } from "../../text/workflows";
+import { BRANCHES } from "./branches";
 import { TEMPLATES, type Template } from "./catalog";
 import { COPIES, type CopyTemplate } from "./copies/templates";
 
 const text = workflowText.template;
+
+/** All templates, the simplest first. */
+export const GALLERY = [...TEMPLATES, ...COPIES, ...BRANCHES];
 
 /** Workflows to begin with, and the way to begin with nothing. */
 export function Templates({ onChoose }: { onChoose: (template: Template | CopyTemplate) => void }) {
@@ -45,7 +49,7 @@ export function Templates({ onChoose }: { onChoose: (template: Template | CopyTe
   );
   return (
     <SimpleGrid cols={{ base: 1, sm: 2, lg: 3 }} w="100%" maw={1080}>
-      {[...TEMPLATES, ...COPIES].map((each) => card(each.key, each.title, each.hint, () => onChoose(each)))}
+      {GALLERY.map((each) => card(each.key, each.title, each.hint, () => onChoose(each)))}
       {card(
         "scratch",
         workflowText.scratch,

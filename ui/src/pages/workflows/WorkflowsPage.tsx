@@ -1,4 +1,4 @@
-import { Button, Menu } from "@mantine/core";
+import { Button, Menu, Modal } from "@mantine/core";
 import { useHotkeys } from "@mantine/hooks";
 import { IconChevronDown } from "@tabler/icons-react";
 import { useQuery } from "@tanstack/react-query";
@@ -15,10 +15,10 @@ import { Page } from "../../parts/Page";
 import { text as base } from "../../text/en";
 import { workflowText as text } from "../../text/workflows";
 import { Begun } from "./Begun";
-import { TemplateDialog, Templates } from "./Templates";
-import { TEMPLATES, type Template } from "./catalog";
+import { GALLERY, TemplateDialog, Templates } from "./Templates";
+import type { Template } from "./catalog";
 import { CopyDialog } from "./copies/CopyDialog";
-import { COPIES, type CopyTemplate } from "./copies/templates";
+import type { CopyTemplate } from "./copies/templates";
 import { DEEDS } from "./deeds";
 import { WorkflowRows } from "./WorkflowRows";
 
@@ -76,22 +76,42 @@ export function WorkflowsPage() {
 
 function Create({ onChoose }: { onChoose: (template: Template | CopyTemplate) => void }) {
   const navigate = useNavigate();
+  const [isShown, setShown] = useState(false);
   return (
-    <Menu position="bottom-end" width={280}>
-      <Menu.Target>
-        <Button rightSection={<IconChevronDown size={16} aria-hidden />}>{text.create}</Button>
-      </Menu.Target>
-      <Menu.Dropdown>
-        {[...TEMPLATES, ...COPIES].map((each) => (
-          <ActionItem key={each.key} operation="importBundle" onClick={() => onChoose(each)}>
-            {each.title}
+    <>
+      {isShown && (
+        <Modal
+          opened
+          size={1080}
+          title={text.gallery}
+          closeButtonProps={{ "aria-label": base.action.close }}
+          onClose={() => setShown(false)}
+        >
+          <Templates
+            onChoose={(template) => {
+              setShown(false);
+              onChoose(template);
+            }}
+          />
+        </Modal>
+      )}
+      <Menu position="bottom-end" width={280}>
+        <Menu.Target>
+          <Button rightSection={<IconChevronDown size={16} aria-hidden />}>{text.create}</Button>
+        </Menu.Target>
+        <Menu.Dropdown mah="75dvh" style={{ overflowY: "auto" }}>
+          <ActionItem operation="createWorkflow" onClick={() => void navigate({ to: "/workflows/-new" })}>
+            {text.scratch}
           </ActionItem>
-        ))}
-        <Menu.Divider />
-        <ActionItem operation="createWorkflow" onClick={() => void navigate({ to: "/workflows/-new" })}>
-          {text.scratch}
-        </ActionItem>
-      </Menu.Dropdown>
-    </Menu>
+          <Menu.Item onClick={() => setShown(true)}>{text.galleryOpen}</Menu.Item>
+          <Menu.Divider />
+          {GALLERY.map((each) => (
+            <ActionItem key={each.key} operation="importBundle" onClick={() => onChoose(each)}>
+              {each.title}
+            </ActionItem>
+          ))}
+        </Menu.Dropdown>
+      </Menu>
+    </>
   );
 }

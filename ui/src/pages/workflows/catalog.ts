@@ -4,7 +4,7 @@ const words = workflowText.template;
 
 /** A workflow that works as it is. */
 export interface Template {
-  readonly key: "webhookFile" | "generatorStdout" | "generatorBrowser" | "webhookHttp";
+  readonly key: string;
   readonly title: string;
   readonly hint: string;
   /** How its workflow is called if nobody says otherwise. */

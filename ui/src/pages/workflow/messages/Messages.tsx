@@ -2,7 +2,7 @@ import { Button, Group, Stack, Text, TextInput, UnstyledButton } from "@mantine/
 import { useDebouncedCallback } from "@mantine/hooks";
 import { useInfiniteQuery, useQuery } from "@tanstack/react-query";
 import { useState } from "react";
-import { messageQuery, messagesQuery, type KeptMessage } from "../../../api/messages";
+import { messageQuery, messagesQuery, type KeptMessage, type MessageFilter } from "../../../api/messages";
 import type { Held } from "../../../api/workflows";
 import { without } from "../../../app/address";
 import { useNow } from "../../../app/clock";
@@ -25,6 +25,7 @@ import type { WorkflowSearch } from "../search";
 import { useGo } from "../useGo";
 import { listed, waitsFor } from "./place";
 import { SendAgain } from "./SendAgain";
+import { between, Times, type Between } from "./Times";
 
 const nowhere = () => undefined;
 
@@ -39,20 +40,32 @@ export function Messages({ held, search }: { held: Held; search: WorkflowSearch 
 
 function Found({ held, search }: { held: Held; search: WorkflowSearch }) {
   const { id } = held.view;
-  const { contains, at } = search;
+  const { contains } = search;
+  const times = between(search);
   const { change } = useGo(id);
   const [typed, setTyped] = useState(contains ?? "");
   const find = useDebouncedCallback((value: string) => {
     change((before) => ({ ...without(before, "contains"), ...(value === "" ? {} : { contains: value }) }));
   }, 300);
-  const times = at === undefined ? {} : { from_ms: at - 30_000, until_ms: at + 30_000 };
-  const query = useInfiniteQuery(messagesQuery(id, { ...(contains ? { contains } : {}), ...times }));
+  const during = ({ since, until }: Between) =>
+    change((before) => ({
+      ...without(before, "at", "since", "until"),
+      ...(since === undefined ? {} : { since }),
+      ...(until === undefined ? {} : { until }),
+    }));
+  const filter: MessageFilter = {
+    ...(contains ? { contains } : {}),
+    ...(times.since === undefined ? {} : { from_ms: times.since }),
+    ...(times.until === undefined ? {} : { until_ms: times.until }),
+  };
+  const query = useInfiniteQuery(messagesQuery(id, filter));
   const status = useLive((live) => live.pulses[id]?.status) ?? held.view.status;
   const [opened, setOpened] = useState<KeptMessage>();
   const [isSending, setSending] = useState(false);
   const messages = query.data?.pages.flatMap((page) => page.data) ?? [];
   const seqs = listed(messages, status?.node);
-  const isNarrow = contains !== undefined || at !== undefined;
+  const hasTimes = (times.since ?? times.until) !== undefined;
+  const isNarrow = contains !== undefined || hasTimes;
   return (
     <Stack gap="sm" component="section" aria-label={text.title}>
       <Group align="flex-end">
@@ -65,11 +78,10 @@ function Found({ held, search }: { held: Held; search: WorkflowSearch }) {
             find(event.currentTarget.value);
           }}
         />
-        {at !== undefined && (
-          <Button variant="default" onClick={() => change((before) => without(before, "at"))}>
-            <span>
-              {text.around} <At ms={at} />: {text.aroundAll}
-            </span>
+        <Times times={times} onChange={during} />
+        {hasTimes && (
+          <Button variant="default" onClick={() => during({ since: undefined, until: undefined })}>
+            {text.anyTime}
           </Button>
         )}
         {seqs && status?.state === "running" && (

@@ -1,4 +1,4 @@
-import type { Zone } from "../../format/time";
+import type { Zone } from "./time";
 
 /** Below it a number is of seconds, else of milliseconds: as milliseconds it would be in 1973. */
 const SECONDS_BELOW = 100_000_000_000;

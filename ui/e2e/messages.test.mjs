@@ -1,0 +1,86 @@
+// Messages that a workflow keeps: found by time and by text, opened, and sent again.
+import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { after, before, test } from "node:test";
+import { ask, launch, looks, open, setUp, visitor } from "./browser.mjs";
+import { post, until } from "./furnish.mjs";
+import { startNode } from "./node.mjs";
+
+let node, browser, page, middle;
+before(async () => {
+  node = await startNode();
+  browser = await launch();
+  page = await visitor(browser, node);
+  await setUp(page, node);
+  await ask(page, "POST", "/api/workflows/import", {
+    workflow: {
+      id: "kept",
+      keep: { for: "1h" },
+      nodes: [
+        { id: "in", type: "source", ref_id: "hook" },
+        { id: "out", type: "sink", ref_id: "lines" },
+      ],
+      edges: [{ id: "in-out", source_id: "in", target_id: "out" }],
+    },
+    sources: [{ id: "hook", type: "webhook", config: { path: "kept" } }],
+    sinks: [{ id: "lines", type: "file", config: { filename: "lines.ndjson" } }],
+  });
+  await ask(page, "POST", "/api/workflows/kept/start");
+  await until(page, "kept", (status) => status.state === "running");
+  await post(node, "kept", ['{"city":"Bonn"}', '{"city":"Oslo"}']);
+  await page.waitForTimeout(20);
+  middle = new Date().toISOString();
+  await page.waitForTimeout(20);
+  await post(node, "kept", ['{"city":"Lima"}']);
+  await delivered(3);
+});
+after(async () => {
+  await browser?.close();
+  await node?.stop();
+});
+
+const delivered = (count) => until(page, "kept", (status) => status.sinks[0]?.delivered === count);
+const button = (name) => page.getByRole("button", { name, exact: true });
+const field = (name) => page.getByLabel(name, { exact: true });
+
+/** Waits until these are listed, and no others. */
+function listed(...cities) {
+  return page.waitForFunction((wanted) => {
+    const said = document.querySelector('section[aria-label="Messages"] table')?.textContent ?? "";
+    return said.match(/Bonn|Oslo|Lima/g)?.join() === wanted;
+  }, cities.join());
+}
+
+test("they are found by time and by text, and the address holds both", async () => {
+  await open(page, "/workflows/kept?tab=messages");
+  await listed("Lima", "Oslo", "Bonn");
+  await field("From").fill("last night");
+  await field("From").press("Enter");
+  await page.getByText("This is no time").waitFor();
+  await field("From").fill(middle);
+  await field("From").press("Enter");
+  await listed("Lima");
+  await button("Any time").click();
+  await field("Until").fill(middle);
+  await field("Until").blur();
+  await listed("Oslo", "Bonn");
+  await page.getByLabel("With this text").fill("Bonn");
+  await listed("Bonn");
+  await page.reload();
+  await listed("Bonn");
+  await page.getByRole("button", { name: /^Open / }).click();
+  await page.getByTestId("panel").locator("[data-end=delivered]").waitFor();
+  assert.deepEqual(await looks(page), []);
+});
+
+test("those of a time are sent again, and no others", async () => {
+  await open(page, `/workflows/kept?tab=messages&until=${Date.parse(middle)}`);
+  await listed("Oslo", "Bonn");
+  await button("Send these again").click();
+  await button("Send").click();
+  await page.getByTestId("sent").getByText("2 messages sent again").waitFor();
+  await delivered(5);
+  const lines = readFileSync(join(node.directory, "lines.ndjson"), "utf8");
+  assert.deepEqual(lines.match(/Bonn|Oslo|Lima/g), ["Bonn", "Oslo", "Lima", "Bonn", "Oslo"]);
+});

@@ -1,0 +1,25 @@
+import { Box } from "@mantine/core";
+import { useQuery } from "@tanstack/react-query";
+import { usersQuery } from "../../api/connections";
+import { workflowQuery } from "../../api/workflows";
+import type { JsonObject } from "../../format/exact";
+import { Send } from "../workflow/Entry";
+import { entryPoint, type EntryPoint } from "../workflow/entry-point";
+
+/** Where messages go in, for a source that is pushed to and that a workflow reads. */
+export function SendToSource({ id, document }: { id: string; document: JsonObject }) {
+  const { data: [workflow] = [] } = useQuery(usersQuery("sources", id));
+  const entry = entryPoint(document);
+  return entry && workflow !== undefined && <Through workflow={workflow} entry={entry} />;
+}
+
+function Through({ workflow, entry }: { workflow: string; entry: EntryPoint }) {
+  const { data: held } = useQuery(workflowQuery(workflow));
+  return (
+    held && (
+      <Box my="sm">
+        <Send workflow={held.view} entry={entry} />
+      </Box>
+    )
+  );
+}

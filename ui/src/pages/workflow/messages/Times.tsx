@@ -1,0 +1,73 @@
+import { TextInput } from "@mantine/core";
+import { useState } from "react";
+import { useZone } from "../../../app/clock";
+import { givenTime } from "../../../format/givenTime";
+import { absolute } from "../../../format/time";
+import { timeText as text } from "../../../text/units";
+import type { WorkflowSearch } from "../search";
+
+/** So far on both sides of a moment messages count as those of that minute. */
+const AROUND_MS = 30_000;
+
+/** Between which times messages came in, in milliseconds since 1970. */
+export interface Between {
+  readonly since: number | undefined;
+  readonly until: number | undefined;
+}
+
+/** What an address says of it: two ends, or a moment that somebody has clicked on. */
+export const between = ({ at, since, until }: WorkflowSearch): Between =>
+  at === undefined ? { since, until } : { since: at - AROUND_MS, until: at + AROUND_MS };
+
+/** Its two ends, to be typed or pasted. */
+export function Times({ times, onChange }: { times: Between; onChange: (times: Between) => void }) {
+  const zone = useZone((state) => state.zone);
+  return (["since", "until"] as const).map((end) => (
+    <End
+      key={`${end} ${zone}`}
+      label={end === "since" ? text.from : text.until}
+      ms={times[end]}
+      onChange={(ms) => onChange({ ...times, [end]: ms })}
+    />
+  ));
+}
+
+/** A time holds when its field is left, or with Enter: half a date is not asked for. */
+function End({
+  label,
+  ms,
+  onChange,
+}: {
+  label: string;
+  ms: number | undefined;
+  onChange: (ms: number | undefined) => void;
+}) {
+  const zone = useZone((state) => state.zone);
+  const [typed, setTyped] = useState<string>();
+  const [isWrong, setWrong] = useState(false);
+  const take = () => {
+    if (typed === undefined) return;
+    const given = givenTime(typed, zone);
+    const isTime = given !== undefined || typed.trim() === "";
+    setWrong(!isTime);
+    if (!isTime) return;
+    setTyped(undefined);
+    onChange(given);
+  };
+  return (
+    <TextInput
+      label={label}
+      title={text.hint}
+      placeholder={text.shape}
+      w={{ base: "100%", xs: 240 }}
+      autoComplete="off"
+      value={typed ?? (ms === undefined ? "" : absolute(ms, zone))}
+      error={isWrong && text.wrong}
+      onChange={(event) => setTyped(event.currentTarget.value)}
+      onBlur={take}
+      onKeyDown={(event) => {
+        if (event.key === "Enter") take();
+      }}
+    />
+  );
+}

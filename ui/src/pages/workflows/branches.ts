@@ -1,0 +1,64 @@
+import { workflowText } from "../../text/workflows";
+import { bundle, type Named, type Template } from "./catalog";
+
+const words = workflowText.template;
+
+const field = { label: words.webhookHttp.field, hint: words.webhookHttp.fieldHint, initial: () => "" };
+
+/** From a webhook to a web service, with a file that a template puts to its own use. */
+function withFile(workflow: Named, url: string, use: string) {
+  const { id } = workflow;
+  const made = bundle(workflow, { type: "webhook", config: { path: id } }, { type: "http", config: { url } });
+  const file = { id: `${id}-${use}`, type: "file", config: { filename: `data/${id}-${use}.ndjson` } };
+  return { ...made, sinks: [...made.sinks, file], file: file.id };
+}
+
+/** Templates in which messages have a second way. */
+export const BRANCHES: readonly Template[] = [
+  {
+    key: "routing",
+    ...words.routing,
+    name: "routing",
+    field,
+    bundle: (named, url) => {
+      const { file, workflow, ...ends } = withFile(named, url, "rest");
+      const conditions = [{ field: "total", operator: ">", value: "1000" }];
+      const nodes = [
+        ...workflow.nodes,
+        { id: "large", type: "condition", config: { conditions } },
+        { id: "rest", type: "sink", ref_id: file },
+      ];
+      const edges = [
+        { id: "in-large", source_id: "in", target_id: "large" },
+        { id: "large-out", source_id: "large", target_id: "out", config: { label: "true" } },
+        { id: "large-rest", source_id: "large", target_id: "rest", config: { label: "false" } },
+      ];
+      return { workflow: { ...workflow, nodes, edges }, ...ends };
+    },
+  },
+  {
+    key: "fallback",
+    ...words.fallback,
+    name: "with-fallback",
+    field,
+    bundle: (named, url) => {
+      const { file, workflow, sources, sinks } = withFile(named, url, "aside");
+      const config = { primary_id: `${named.id}-out`, fallback_ids: [file] };
+      const either = { id: `${named.id}-either`, type: "failover", config };
+      const nodes = workflow.nodes.map((node) =>
+        node.type === "sink" ? { ...node, ref_id: either.id } : node,
+      );
+      return { workflow: { ...workflow, nodes }, sources, sinks: [...sinks, either] };
+    },
+  },
+  {
+    key: "deadLetters",
+    ...words.deadLetters,
+    name: "with-dead-letters",
+    field,
+    bundle: (named, url) => {
+      const { file, workflow, ...ends } = withFile(named, url, "letters");
+      return { workflow: { ...workflow, dead_letter_sink_id: file }, ...ends };
+    },
+  },
+];
