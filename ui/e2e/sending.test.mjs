@@ -75,3 +75,13 @@ test("where senders have an address of their own it is the one that is shown, an
   assert.notEqual(new URL(shown).origin, node.origin);
   assert.equal((await fetch(shown, { method: "POST", body: "{}" })).status, 200);
 });
+
+test("where the node does not say the address, the page says that and guesses none", async (t) => {
+  const { node, page, at } = await running(t, []);
+  const problem = { status: 500, detail: "the address is not known", code: "HMD-0001" };
+  await page.route("**/api/sources/*/address", (route) => route.fulfill({ status: 500, json: problem }));
+  await page.reload();
+  for (const id of ["hook", "calls"]) await at(id).getByText(problem.detail).waitFor();
+  assert.equal(await page.getByText("This node has no port for gRPC").count(), 0);
+  assert.equal(await at("hook").getByText(node.origin).count(), 0);
+});

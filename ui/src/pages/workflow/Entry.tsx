@@ -85,33 +85,36 @@ export function Send({
   const [body, setBody] = useState(first ?? (() => sampleBody(entry)));
   const [secret, setSecret] = useState("");
   const client = useQueryClient();
-  const { data: address = {}, isPending } = useQuery(addressQuery(entry.source));
+  const { data: address, error } = useQuery(addressQuery(entry.source));
   const send = useMutation({
     mutationFn: async (): Promise<{ accepted: Followed } | { refused: unknown }> => {
       // A source that refuses a secret says 401 too; that is an answer, and not the end of the session.
       try {
-        // A node of an earlier version does not say it.
-        const at = await client.query(addressQuery(entry.source)).catch(() => ({}));
+        const at = await client.query(addressQuery(entry.source));
         const message = messageOf(entry, await sendTest(entry, at, body, secret), body);
         onSent?.(body);
         return { accepted: { message, entered: message, place: await placeBehind(id) } };
-      } catch (error) {
-        return { refused: error };
+      } catch (refused) {
+        return { refused };
       }
     },
   });
-  const origin = originOf(address, window.location);
-  const apart = apartAt(address, window.location);
+  const origin = address && originOf(address, window.location);
+  const apart = address && apartAt(address, window.location);
   const isGrpc = entry.type === "grpc";
   const may = useMay();
-  const isDenied = needsNode(entry, address) && !may("publishToSource");
+  const isDenied = address !== undefined && needsNode(entry, address) && !may("publishToSource");
   const shell = isGrpc
     ? apart && { label: text.grpcurl, value: grpcurlLine(entry, apart, body) }
-    : { label: text.curl, value: curlLine(entry, origin, body) };
+    : origin && { label: text.curl, value: curlLine(entry, origin, body) };
   return (
     <Stack component="section" gap="xs" aria-label={title} maw={900}>
       <Title order={2}>{title}</Title>
-      <Copied label={isGrpc ? text.path : text.url} value={isGrpc ? entry.path : origin + entry.path} />
+      <Copied
+        label={isGrpc ? text.path : text.url}
+        value={isGrpc ? entry.path : (origin ?? "") + entry.path}
+      />
+      {error && !send.data && <Failure error={error} />}
       <Textarea
         label={text.body}
         autosize
@@ -132,7 +135,7 @@ export function Send({
         />
       )}
       {!workflow.active && <Text size="sm">{text.stopped}</Text>}
-      {!shell && !isPending && <Text size="sm">{text.noPort}</Text>}
+      {address && !shell && <Text size="sm">{text.noPort}</Text>}
       {isDenied && <Text size="sm">{text.denied}</Text>}
       <Group align="flex-start">
         <Button autoFocus={isNext} loading={send.isPending} disabled={isDenied} onClick={() => send.mutate()}>
