@@ -52,7 +52,7 @@ function noteUsable(selector) {
 }
 
 /** Bytes of the page's heap that are in use once everything that is not has been collected. */
-async function heap(client) {
+export async function heap(client) {
   await client.send("HeapProfiler.collectGarbage");
   return (await client.send("Runtime.getHeapUsage")).usedSize;
 }

@@ -2,6 +2,7 @@
 import { setUp, visitor } from "../browser.mjs";
 import { furnish, WORKFLOWS } from "../furnish.mjs";
 import { startNode } from "../node.mjs";
+import { heap } from "./load.mjs";
 import { pace } from "./report.mjs";
 
 const LOOKS = 10;
@@ -50,26 +51,35 @@ export async function watch(report, browser) {
     for (const path of PAGES) {
       const page = await visitor(browser, node, { storageState: state });
       await page.goto(path);
-      tabs.push({ path, client: await page.context().newCDPSession(page), heaps: [] });
+      tabs.push({ path, client: await page.context().newCDPSession(page), heaps: [], scripts: [] });
     }
     // It would be one more.
     await admin.goto("about:blank");
+    const look = async () => {
+      for (const { client, scripts } of tabs) scripts.push(await heap(client));
+    };
+    await admin.waitForTimeout(5_000);
+    await look();
     const seconds = (pace.minutes * 60) / LOOKS;
     let busy = 0;
     for (let at = 0; at < LOOKS; at += 1) {
       const before = await used(machine);
       await admin.waitForTimeout(seconds * 1000);
       busy += (await used(machine)) - before;
+      await look();
       for (const { client, heaps } of tabs) heaps.push(await held(client));
     }
     const share = (100 * busy) / (seconds * LOOKS);
     report.add(`${PAGES.length} tabs watched`, "processor, together", "% core", share, 5 * PAGES.length);
-    for (const { path, heaps } of tabs) {
+    for (const { path, heaps, scripts } of tabs) {
       const growth = (of) => {
         const [early, late] = [heaps.slice(0, LOOKS / 2), heaps.slice(LOOKS / 2)];
         return (100 * mean(late.map(of))) / mean(early.map(of));
       };
       const name = `watching ${path}`;
+      const half = scripts.length / 2;
+      const [first, second] = [scripts.slice(0, half), scripts.slice(half)].map(mean);
+      report.add(name, "script heap, from the start", "%", (100 * second) / first, 105);
       report.add(name, "heap at the end", "MB", heaps.at(-1).whole / 1e6, 40);
       report.add(
         name,
