@@ -79,6 +79,6 @@ async fn i10_a_refusal_says_why_and_names_no_secret() {
         .send(Channel::Telegram, &notice, &settings)
         .await
         .unwrap_err();
-    assert!(away.contains("refused"), "{away}");
+    assert!(away.starts_with("Connection refused"), "{away}");
     assert!(!format!("{refused}{away}").contains("hunter2"));
 }

@@ -15,6 +15,7 @@
 //! ```
 
 mod broadcast;
+mod cause;
 mod config;
 mod date;
 mod decimal;
@@ -58,6 +59,7 @@ pub use broadcast::{
     Admits, Broadcast, Broadcasts, Event, EventId, NotAnEventId, Offer, Received, Reception,
 };
 pub use bytestring::ByteString as Text;
+pub use cause::cause_of_request;
 pub use config::{ConnectorConfig, Problem, Problems, coerce, schema_of, validate};
 pub use date::date_of;
 pub use decimal::{Decimal, exact_double, exact_float};

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use hermod_sdk::cause_of_request;
 use reqwest::{Client, RequestBuilder, redirect::Policy};
 use rustls::{ClientConfig, crypto::ring};
 use rustls_platform_verifier::BuilderVerifierExt;
@@ -96,16 +97,7 @@ fn plain(notice: &Notice, base: Option<String>) -> Value {
 
 async fn answered(request: RequestBuilder) -> Result<(), String> {
     // I10: the address may be a secret.
-    let failed = |error: reqwest::Error| {
-        let error = error.without_url();
-        let mut text = error.to_string();
-        let mut source = std::error::Error::source(&error);
-        while let Some(cause) = source {
-            text = format!("{text}: {cause}");
-            source = cause.source();
-        }
-        text
-    };
+    let failed = |error: reqwest::Error| cause_of_request(&error.without_url());
     let response = request.send().await.map_err(failed)?;
     let status = response.status();
     if status.is_success() {

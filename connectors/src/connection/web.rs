@@ -1,9 +1,9 @@
 //! What all that speaks to web services needs alike: the client, its headers, and answers that are read up to a limit.
 
-use std::{error::Error, iter::successors, time::Duration};
+use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
-use hermod_sdk::{ConnectorError, ErrorKind, RefusalKind};
+use hermod_sdk::{ConnectorError, ErrorKind, RefusalKind, cause_of_request};
 use reqwest::{
     Client, Response,
     header::{HeaderMap, HeaderName, HeaderValue},
@@ -143,23 +143,9 @@ impl Body {
     }
 }
 
-/// Says why a request has failed, without the layers of the client that only say that it has. The address is left out: its query may be a secret (I10).
+/// Says why a request has failed. The address is left out: its query may be a secret (I10).
 pub(crate) fn why(error: reqwest::Error) -> String {
-    const LAYERS: [&str; 3] = [
-        "error sending request",
-        "client error (",
-        "tcp connect error",
-    ];
-    let error = error.without_url();
-    let all = successors(Some(&error as &dyn Error), |&error| error.source());
-    let telling: Vec<String> = all
-        .map(ToString::to_string)
-        .filter(|said| !LAYERS.iter().any(|layer| said.starts_with(layer)))
-        .collect();
-    if telling.is_empty() {
-        return error.to_string();
-    }
-    telling.join(": ")
+    cause_of_request(&error.without_url())
 }
 
 /// Returns an address without user, password, query and fragment.

@@ -7,7 +7,7 @@ use std::{
 };
 
 use hermod_schemas::{Definition, Reference, Schema, SchemaKind};
-use hermod_sdk::{ConnectorError, ErrorKind, Secret};
+use hermod_sdk::{ConnectorError, ErrorKind, Secret, cause_of_request};
 use reqwest::{Client, RequestBuilder, StatusCode};
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -292,7 +292,8 @@ impl Service {
         } = &self.access;
         let away = |error: reqwest::Error| {
             let message = format!("the schema registry at `{url}` cannot be asked");
-            ConnectorError::new(ErrorKind::Unavailable, message).with_source(error.without_url())
+            ConnectorError::new(ErrorKind::Unavailable, message)
+                .with_source(cause_of_request(&error.without_url()))
         };
         let request = match username {
             Some(username) => {

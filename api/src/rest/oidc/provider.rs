@@ -1,6 +1,7 @@
 //! What the provider is asked.
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
+use hermod_sdk::cause_of_request;
 use reqwest::{Client, RequestBuilder, header::AUTHORIZATION};
 use serde::{Deserialize, de::DeserializeOwned};
 use serde_json::{Map, Value};
@@ -130,8 +131,10 @@ impl Provider {
 
 async fn read<T: DeserializeOwned>(request: RequestBuilder) -> Result<T, Refusal> {
     let answer = request.header("accept", "application/json").send().await;
-    let answer =
-        answer.map_err(|error| format!("the provider does not answer: {}", error.without_url()))?;
+    let answer = answer.map_err(|error| {
+        let cause = cause_of_request(&error.without_url());
+        format!("the provider does not answer: {cause}")
+    })?;
     let status = answer.status();
     if answer
         .content_length()
