@@ -28,12 +28,6 @@ fn default_id_header() -> String {
     "Idempotency-Key".to_owned()
 }
 
-/// Returns a path without the prefix and slashes that people paste along with it.
-fn clean_path<'a>(path: &'a str, prefix: &str) -> &'a str {
-    let path = path.trim_matches('/');
-    path.strip_prefix(prefix).unwrap_or(path)
-}
-
 /// Adds what is wrong with a path.
 fn check_path(path: &str, problems: &mut Problems) {
     let segment_fits = |segment: &str| {

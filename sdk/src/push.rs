@@ -18,6 +18,24 @@ pub enum PushProtocol {
     Grpc,
 }
 
+impl PushProtocol {
+    /// Returns what stands before a source's path in an address; gRPC has the path in the request.
+    pub const fn prefix(self) -> Option<&'static str> {
+        match self {
+            Self::Webhook => Some("/api/webhooks"),
+            Self::Graphql => Some("/api/graphql"),
+            Self::Grpc => None,
+        }
+    }
+
+    /// Returns a configured path without the prefix and slashes that people paste along with it.
+    pub fn clean_path(self, path: &str) -> &str {
+        let path = path.trim_matches('/');
+        let below = |prefix: &str| path.strip_prefix(&prefix[1..])?.strip_prefix('/');
+        self.prefix().and_then(below).unwrap_or(path)
+    }
+}
+
 /// A request as it came, body apart.
 #[derive(Clone, Copy, Debug)]
 pub struct Request<'a> {

@@ -7,35 +7,22 @@ use hermod_sdk::PushProtocol;
 use super::grpc;
 use crate::address;
 
-/// Where webhooks live.
-const WEBHOOKS: &str = "/api/webhooks";
-
-/// Where GraphQL sources live.
-const GRAPHQL: &str = "/api/graphql";
-
 /// Returns what kind of source an address is for, if it is for one.
 pub(crate) fn protocol(path: &str) -> Option<PushProtocol> {
-    let is_below = |prefix| {
-        let rest = path.strip_prefix(prefix);
+    let is_below = |protocol: &PushProtocol| {
+        let rest = protocol
+            .prefix()
+            .and_then(|prefix| path.strip_prefix(prefix));
         rest.is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
     };
-    if is_below(WEBHOOKS) {
-        Some(PushProtocol::Webhook)
-    } else if is_below(GRAPHQL) {
-        Some(PushProtocol::Graphql)
-    } else {
-        None
-    }
+    [PushProtocol::Webhook, PushProtocol::Graphql]
+        .into_iter()
+        .find(is_below)
 }
 
 /// Returns the source's path in an address, in its one spelling; `None` if it is not valid UTF-8 behind its percent encoding.
 pub(super) fn below(protocol: PushProtocol, path: &str) -> Option<Cow<'_, str>> {
-    let prefix = match protocol {
-        PushProtocol::Webhook => WEBHOOKS,
-        PushProtocol::Graphql => GRAPHQL,
-        PushProtocol::Grpc => return None,
-    };
-    let path = path.strip_prefix(prefix).unwrap_or_default();
+    let path = path.strip_prefix(protocol.prefix()?).unwrap_or_default();
     let path = decode(path.strip_prefix('/').unwrap_or(path))?;
     // Slashes can be encoded, too.
     let plain = match address::plain(path.trim_matches('/')) {
@@ -45,17 +32,12 @@ pub(super) fn below(protocol: PushProtocol, path: &str) -> Option<Cow<'_, str>> 
     Some(plain.map_or(path, Cow::Owned))
 }
 
-/// Returns the path that a source is configured with, in its one spelling: it may have slashes around it, and what stands before it in an address.
+/// Returns the path at which a source is reached that is configured with one.
 pub(crate) fn configured(protocol: PushProtocol, path: &str) -> String {
-    let prefix = match protocol {
-        PushProtocol::Webhook => WEBHOOKS,
-        PushProtocol::Graphql => GRAPHQL,
-        PushProtocol::Grpc => return grpc::plain_path(path).into_owned(),
-    };
-    let whole = format!("/{}", path.trim_matches('/'));
-    let below = whole.strip_prefix(prefix);
-    let below = below.and_then(|rest| rest.strip_prefix('/'));
-    below.unwrap_or(&whole[1..]).to_owned()
+    match protocol {
+        PushProtocol::Webhook | PushProtocol::Graphql => protocol.clean_path(path).to_owned(),
+        PushProtocol::Grpc => grpc::plain_path(path).into_owned(),
+    }
 }
 
 /// Undoes percent encoding; `None` if it is not valid UTF-8 behind it.

@@ -48,7 +48,7 @@ pub struct GraphqlConfig {
 
 impl GraphqlConfig {
     fn clean_path(&self) -> &str {
-        push::clean_path(&self.path, "api/graphql/")
+        PushProtocol::Graphql.clean_path(&self.path)
     }
 }
 

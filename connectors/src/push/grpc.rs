@@ -56,7 +56,7 @@ fn default_path() -> String {
 
 impl GrpcConfig {
     fn clean_path(&self) -> &str {
-        push::clean_path(&self.path, "")
+        PushProtocol::Grpc.clean_path(&self.path)
     }
 }
 

@@ -57,7 +57,7 @@ pub struct WebhookConfig {
 impl WebhookConfig {
     /// The path without the prefix and slashes that people paste along with it.
     fn clean_path(&self) -> &str {
-        push::clean_path(&self.path, "api/webhooks/")
+        PushProtocol::Webhook.clean_path(&self.path)
     }
 }
 
