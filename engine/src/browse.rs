@@ -59,6 +59,8 @@ pub struct Found {
     pub messages: Vec<Buffered>,
     /// Below which number to go on; absent where there is nothing more.
     pub next: Option<u64>,
+    /// The lowest number that the times allow.
+    pub first: u64,
     /// When the oldest message came in that the buffer still has, in milliseconds since 1970.
     pub oldest_ms: Option<i64>,
     /// The epoch whose numbers these are.
@@ -82,6 +84,7 @@ pub fn browse(log: &Log, workflow: &str, wanted: &Wanted) -> Option<Found> {
         is_whole: wanted.is_whole,
     };
     let mut found = Found {
+        first: low,
         epoch: epoch::latest(log, workflow),
         oldest_ms: (first < end)
             .then(|| seek::time_at(log, stream, first))
@@ -168,15 +171,20 @@ impl Search<'_> {
 pub struct Again {
     /// The first number, and the one behind the last.
     pub seqs: (u64, u64),
-    /// Only those in whose id, key or payload this stands.
+    /// Only those in which this stands.
     pub contains: Option<String>,
     /// For these sinks.
     pub sinks: Vec<Text>,
 }
 
+/// Says whether a text stands in a message.
+type Holds = fn(&Glimpse, &str) -> bool;
+
 impl Workflow {
     /// Puts messages that the buffer still has into it once more, as they came, and returns how many, and from which number on to go on; each
     /// call takes some thousand at most. `None` where the workflow keeps none in the log.
+    ///
+    /// `holds` has the last word on whether a text stands in a message: a record has more in it than people are shown.
     ///
     /// # Errors
     /// What the log says; nothing was put in then.
@@ -184,14 +192,16 @@ impl Workflow {
         &self,
         log: &Log,
         again: &Again,
+        holds: Holds,
     ) -> Result<Option<(u64, Option<u64>)>, LogError> {
         let Some(place) = Place::in_use(log, self.id()) else {
             return Ok(None);
         };
         let (reader, wanted) = (log.clone(), again.clone());
         let (name, stream) = (place.name().clone(), place.stream());
-        let read =
-            tokio::task::spawn_blocking(move || read_again(&reader, (name, stream), &wanted));
+        let read = tokio::task::spawn_blocking(move || {
+            read_again(&reader, (name, stream), &wanted, holds)
+        });
         let (replays, next) = read.await.unwrap_or_default();
         if !replays.is_empty() {
             let data = DataLog::new(log.clone());
@@ -229,6 +239,7 @@ fn read_again(
     log: &Log,
     (name, stream): (Text, StreamId),
     again: &Again,
+    holds: Holds,
 ) -> (Replays, Option<u64>) {
     let shapes = Shapes::new(log.clone(), name);
     let finder = again.contains.as_deref().map(Finder::new);
@@ -237,8 +248,8 @@ fn read_again(
     let first = log.bounds(stream).map_or(next, |bounds| bounds.first.0);
     next = next.max(first);
     let mut replays: Replays = Vec::new();
-    let mut bytes = 0;
-    while next < until && replays.len() < AGAIN.0 && bytes < AGAIN.1 {
+    let (mut bytes, mut searched) = (0, 0);
+    while next < until && replays.len() < AGAIN.0 && bytes < AGAIN.1 && searched < SEARCHED_BYTES {
         let limit = ReadLimit {
             records: ((until - next) as usize).min(AGAIN.0 - replays.len()),
             bytes: AGAIN.1,
@@ -250,6 +261,7 @@ fn read_again(
         let Some(last) = records.last() else { break };
         next = last.seq.0 + 1;
         for record in &records {
+            searched += record.payload.len();
             let fits = finder
                 .as_ref()
                 .is_none_or(|finder| finder.find(&record.payload).is_some());
@@ -264,6 +276,10 @@ fn read_again(
             else {
                 continue;
             };
+            let is_held = |text| holds(&Glimpse::of(&message, Glimpse::BYTES_MAX), text);
+            if !again.contains.as_deref().is_none_or(is_held) {
+                continue;
+            }
             bytes += record.payload.len();
             // It must not move the source, and it comes now.
             message.position = None;

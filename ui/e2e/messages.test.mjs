@@ -84,3 +84,22 @@ test("those of a time are sent again, and no others", async () => {
   const lines = readFileSync(join(node.directory, "lines.ndjson"), "utf8");
   assert.deepEqual(lines.match(/Bonn|Oslo|Lima/g), ["Bonn", "Oslo", "Lima", "Bonn", "Oslo"]);
 });
+
+test("older ones than those that are listed are sent again too, back to the time that was asked for", async () => {
+  await page.waitForTimeout(20);
+  const since = Date.now();
+  const many = Array.from({ length: 120 }, (_, at) => `{"number":${at}}`);
+  await post(node, "kept", many);
+  await delivered(125);
+  await open(page, `/workflows/kept?tab=messages&since=${since}`);
+  await button("Send these again").click();
+  await page.getByText("50 messages will go through").waitFor();
+  await page.getByText("Older ones too").click();
+  await page.getByText("120 messages will go through").waitFor();
+  assert.deepEqual(await looks(page, "[role=dialog]"), []);
+  await button("Send").click();
+  await page.getByTestId("sent").getByText("120 messages sent again").waitFor();
+  await delivered(245);
+  const lines = readFileSync(join(node.directory, "lines.ndjson"), "utf8").trim().split("\n");
+  assert.deepEqual(lines.slice(125), many);
+});

@@ -46,6 +46,9 @@ pub struct KeptPart {
     /// Below which number to go on: the `before` of the next question; absent where there is nothing more.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub next: Option<u64>,
+    /// The lowest number that the times allow: the `from` with which all of them are sent again.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub first: Option<u64>,
     /// When the oldest message came in that the node still has, in milliseconds since 1970.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub oldest_ms: Option<u64>,

@@ -4,7 +4,7 @@ use hermod_api::platform::{
     Error, ErrorKind, KeptMessage, KeptPage, KeptPart, MessageQuery, MessageView, SendAgain,
     SentAgain,
 };
-use hermod_engine::{Again, LogError, Wanted, browse};
+use hermod_engine::{Again, Glimpse, LogError, Wanted, browse};
 
 use super::{answerer::Answerer, core::Core, question::Work};
 
@@ -47,6 +47,7 @@ pub(super) async fn here(
         parts: vec![KeptPart {
             node: core.name.clone(),
             next: found.next,
+            first: Some(found.first),
             oldest_ms: found.oldest_ms.map(i64::cast_unsigned),
         }],
         nodes: Vec::new(),
@@ -122,7 +123,9 @@ pub(super) async fn send_again(
             which.sinks.iter().map(|id| id.as_str().into()).collect()
         },
     };
-    match running.send_again(&core.log, &again).await {
+    // Those that a list shows for the text, and no others (I10).
+    let holds = |message: &Glimpse, text: &str| MessageView::of(message).masked().holds(text);
+    match running.send_again(&core.log, &again, holds).await {
         Ok(Some((sent, next))) => Ok(SentAgain { sent, next }),
         Ok(None) => Err(conflict("the workflow keeps its messages in memory")),
         Err(error @ LogError::Full(_)) => {

@@ -153,6 +153,11 @@ fn delivered_messages_are_found_and_sent_again_for_as_long_as_the_workflow_keeps
         (answer.status == 200).then(|| answer.json())
     });
     assert_eq!(sent, json!({"sent": 2}));
+    let lowest = &found["parts"][0]["first"];
+    assert_eq!(*lowest, seq - 1);
+    let unlisted = json!({"from": lowest, "until": seq + 2, "contains": "x1"});
+    let sent = platform.call("POST", &again, &unlisted).json();
+    assert_eq!(sent, json!({"sent": 0}));
     let expected = [r#"{"order": 2}"#, r#"{"order": 3}"#];
     wait_for("two came a second time", || {
         let found = lines(&file);

@@ -2628,6 +2628,11 @@ export interface components {
             next?: number | null;
             /**
              * Format: uint64
+             * @description The lowest number that the times allow: the `from` with which all of them are sent again.
+             */
+            first?: number | null;
+            /**
+             * Format: uint64
              * @description When the oldest message came in that the node still has, in milliseconds since 1970.
              */
             oldest_ms?: number | null;

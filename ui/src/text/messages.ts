@@ -19,12 +19,18 @@ export const messagesText = {
   again: {
     open: "Send these again",
     title: "Send messages again",
-    what: (messages: number) =>
-      `All messages from the oldest to the newest that are listed, ${plural(messages, "number")}: those among them that fit the filter go through the workflow as it is today.`,
+    which: "Which",
+    listed: "Those listed",
+    whole: "Older ones too",
+    what: (messages: number, contains: string | undefined) =>
+      contains === undefined
+        ? `${plural(messages, "message")} will go through the workflow as it is today.`
+        : `Of ${plural(messages, "message")}, those with “${contains}” will go through the workflow as it is today.`,
     sinks: "To these sinks",
     twice: "A sink that has them gets them a second time, as new messages.",
     send: "Send",
     stop: "Stop",
+    goOn: "Send the rest",
     sent: (messages: number) => `${plural(messages, "message")} sent again.`,
     left: "The rest was not sent.",
   },

@@ -23,7 +23,7 @@ import { Journey } from "../journey/Journey";
 import { Panel } from "../Panel";
 import type { WorkflowSearch } from "../search";
 import { useGo } from "../useGo";
-import { listed, waitsFor } from "./place";
+import { listed, older, waitsFor, type Seqs } from "./place";
 import { SendAgain } from "./SendAgain";
 import { between, Times, type Between } from "./Times";
 
@@ -61,7 +61,8 @@ function Found({ held, search }: { held: Held; search: WorkflowSearch }) {
   const query = useInfiniteQuery(messagesQuery(id, filter));
   const status = useLive((live) => live.pulses[id]?.status) ?? held.view.status;
   const [opened, setOpened] = useState<KeptMessage>();
-  const [isSending, setSending] = useState(false);
+  // The list may change while they are sent.
+  const [sending, setSending] = useState<{ seqs: Seqs; first: number | undefined }>();
   const messages = query.data?.pages.flatMap((page) => page.data) ?? [];
   const seqs = listed(messages, status?.node);
   const hasTimes = (times.since ?? times.until) !== undefined;
@@ -85,7 +86,10 @@ function Found({ held, search }: { held: Held; search: WorkflowSearch }) {
           </Button>
         )}
         {seqs && status?.state === "running" && (
-          <Button variant="default" onClick={() => setSending(true)}>
+          <Button
+            variant="default"
+            onClick={() => setSending({ seqs, first: older(query.data?.pages ?? [], status.node) })}
+          >
             {text.again.open}
           </Button>
         )}
@@ -111,13 +115,13 @@ function Found({ held, search }: { held: Held; search: WorkflowSearch }) {
           <Opened id={id} message={opened} />
         </Panel>
       )}
-      {isSending && seqs && (
+      {sending && (
         <SendAgain
           id={id}
-          seqs={seqs}
+          {...sending}
           contains={contains}
           sinks={status?.sinks.map((sink) => sink.id) ?? []}
-          onClose={() => setSending(false)}
+          onClose={() => setSending(undefined)}
         />
       )}
     </Stack>

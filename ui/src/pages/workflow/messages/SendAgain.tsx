@@ -1,37 +1,53 @@
-import { Button, Checkbox, Group, Modal, Progress, Stack, Text } from "@mantine/core";
-import { useRef, useState } from "react";
+import { Button, Checkbox, Group, Modal, Progress, SegmentedControl, Stack, Text } from "@mantine/core";
+import { useEffect, useRef, useState } from "react";
 import { sendAgain } from "../../../api/messages";
 import { useNameOf } from "../../../app/names";
 import { Failure } from "../../../parts/Failure";
 import { text as base } from "../../../text/en";
 import { messagesText } from "../../../text/messages";
+import type { Seqs } from "./place";
 
 const text = messagesText.again;
 
 interface Props {
   readonly id: string;
-  /** The first number, and the one behind the last. */
-  readonly seqs: { readonly from: number; readonly until: number };
+  /** Those that are listed. */
+  readonly seqs: Seqs;
+  /** Where older ones of the same time begin, if there are any. */
+  readonly first: number | undefined;
   readonly contains: string | undefined;
   readonly sinks: readonly string[];
   readonly onClose: () => void;
 }
 
 /** Sends messages once more, piece by piece; whoever stops it is told what was sent. */
-export function SendAgain({ id, seqs, contains, sinks, onClose }: Props) {
+export function SendAgain({ id, seqs: listed, first, contains, sinks, onClose }: Props) {
   const nameOf = useNameOf();
+  const [isWhole, setWhole] = useState(false);
+  const seqs = isWhole && first !== undefined ? { ...listed, from: first } : listed;
   const [chosen, setChosen] = useState<string[]>([...sinks]);
   const [next, setNext] = useState<number>();
   const [sent, setSent] = useState(0);
   const [error, setError] = useState<unknown>();
   const [state, setState] = useState<"asked" | "runs" | "over">("asked");
   const isStopped = useRef(false);
+  // Nothing is sent on where nobody sees how it ends.
+  useEffect(
+    () => () => {
+      isStopped.current = true;
+    },
+    [],
+  );
   const goesOn = () => !isStopped.current;
+  const stop = () => {
+    isStopped.current = true;
+  };
   const run = async () => {
     setState("runs");
     setError(undefined);
     isStopped.current = false;
     let from: number | null | undefined = next ?? seqs.from;
+    setNext(from);
     try {
       while (from != null && goesOn()) {
         const filter = contains === undefined ? {} : { contains };
@@ -45,11 +61,29 @@ export function SendAgain({ id, seqs, contains, sinks, onClose }: Props) {
     }
     setState("over");
   };
+  const isLeft = state === "over" && next !== undefined;
   const done = ((next ?? seqs.until) - seqs.from) / (seqs.until - seqs.from);
   return (
-    <Modal opened onClose={onClose} title={text.title} closeButtonProps={{ "aria-label": base.action.close }}>
+    <Modal
+      opened
+      onClose={state === "runs" ? stop : onClose}
+      title={text.title}
+      closeButtonProps={{ "aria-label": base.action.close }}
+    >
       <Stack gap="sm">
-        <Text size="sm">{text.what(seqs.until - seqs.from)}</Text>
+        {first !== undefined && (
+          <SegmentedControl
+            aria-label={text.which}
+            disabled={state !== "asked"}
+            value={isWhole ? "whole" : "listed"}
+            onChange={(value) => setWhole(value === "whole")}
+            data={[
+              { value: "listed", label: text.listed },
+              { value: "whole", label: text.whole },
+            ]}
+          />
+        )}
+        <Text size="sm">{text.what(seqs.until - seqs.from, contains)}</Text>
         <Checkbox.Group label={text.sinks} value={chosen} onChange={setChosen}>
           <Stack gap={4} mt={4}>
             {sinks.map((sink) => (
@@ -60,19 +94,16 @@ export function SendAgain({ id, seqs, contains, sinks, onClose }: Props) {
         <Text size="sm">{text.twice}</Text>
         {state !== "asked" && (
           <>
-            <Progress
-              value={state === "runs" && next === undefined ? 5 : 100 * done}
-              aria-label={text.title}
-            />
+            <Progress value={Math.max(state === "runs" ? 5 : 0, 100 * done)} aria-label={text.title} />
             <Text size="sm" role="status" data-testid="sent">
-              {text.sent(sent)} {state === "over" && next !== undefined && text.left}
+              {text.sent(sent)} {isLeft && text.left}
             </Text>
           </>
         )}
         {error != null && <Failure error={error} />}
         <Group justify="flex-end">
           {state === "runs" ? (
-            <Button variant="default" onClick={() => (isStopped.current = true)}>
+            <Button variant="default" onClick={stop}>
               {text.stop}
             </Button>
           ) : (
@@ -80,9 +111,9 @@ export function SendAgain({ id, seqs, contains, sinks, onClose }: Props) {
               {state === "over" ? base.action.close : base.action.cancel}
             </Button>
           )}
-          {state === "asked" && (
+          {(state === "asked" || isLeft) && (
             <Button disabled={chosen.length === 0} onClick={() => void run()}>
-              {text.send}
+              {isLeft ? text.goOn : text.send}
             </Button>
           )}
         </Group>
