@@ -31,3 +31,8 @@ function subscribe(reader: () => void): () => void {
 export function useNow(): number {
   return useSyncExternalStore(subscribe, () => now);
 }
+
+/** What follows from the time; only another result draws anew. */
+export function useByNow<T extends string | number | undefined>(of: (nowMs: number) => T): T {
+  return useSyncExternalStore(subscribe, () => of(now));
+}

@@ -1,7 +1,8 @@
+import { memo } from "react";
 import classes from "./history.module.css";
 
 /** A line without words; the number beside it says what it is now. */
-export function Spark({ values }: { values: readonly (number | null)[] }) {
+export const Spark = memo(function Spark({ values }: { values: readonly (number | null)[] }) {
   const most = Math.max(1, ...values.map((value) => value ?? 0));
   const step = 100 / Math.max(1, values.length - 1);
   let path = "";
@@ -26,4 +27,4 @@ export function Spark({ values }: { values: readonly (number | null)[] }) {
       />
     </svg>
   );
-}
+});

@@ -1,8 +1,8 @@
 import { Button, Text, UnstyledButton } from "@mantine/core";
 import { useState } from "react";
 import type { Happening, Told } from "../api/history";
-import { useNow, useZone } from "../app/clock";
-import { useNameOf } from "../app/names";
+import { useByNow, useZone } from "../app/clock";
+import { useNameOf, type NameOf } from "../app/names";
 import { count } from "../format/numbers";
 import { absolute } from "../format/time";
 import { LinkAnchor } from "../parts/LinkAnchor";
@@ -26,12 +26,11 @@ export function Timeline({
   onPick: (ms: number) => void;
 }) {
   const [isWhole, setWhole] = useState(false);
-  const now = useNow();
   const zone = useZone((state) => state.zone);
   const nameOf = useNameOf();
   const shown = isWhole ? events : events.slice(0, SHOWN);
   const left = events.length - shown.length;
-  const today = absolute(now, zone).slice(0, 10);
+  const today = useByNow((now) => absolute(now, zone).slice(0, 10));
   const brief = (ms: number) => {
     const time = absolute(ms, zone);
     return time.startsWith(today) ? time.slice(11, 19) : time.slice(5, 16);
@@ -64,7 +63,7 @@ export function Timeline({
                 {look.shape}
               </span>
               <span>
-                <Said>{happened(event, nameOf, now)}</Said> <Changed event={event} />
+                <Happened event={event} nameOf={nameOf} /> <Changed event={event} />
                 {end && (
                   <span className={classes["over"]} data-over>
                     <span aria-hidden>✓</span> {end}
@@ -87,6 +86,11 @@ export function Timeline({
       )}
     </>
   );
+}
+
+/** What still lasts says for how long. */
+function Happened({ event, nameOf }: { event: Happening; nameOf: NameOf }) {
+  return <Said>{useByNow((now) => happened(event, nameOf, now))}</Said>;
 }
 
 function Changed({ event: { kind, workflow, version } }: { event: Happening }) {

@@ -39,14 +39,9 @@ export function StackTable<T>({
         <Table.Thead role="rowgroup">
           <Table.Tr role="row">
             {columns.map((column) => (
-              <Table.Th
-                key={column.key}
-                role="columnheader"
-                w={column.width}
-                ta={column.end ? "end" : "start"}
-              >
+              <th key={column.key} role="columnheader" style={{ width: column.width }} data-end={column.end}>
                 {column.quiet ? <VisuallyHidden>{column.label}</VisuallyHidden> : column.label}
-              </Table.Th>
+              </th>
             ))}
           </Table.Tr>
         </Table.Thead>
@@ -57,7 +52,7 @@ export function StackTable<T>({
               <Fragment key={rowKey(row)}>
                 <Table.Tr role="row" data-row={rowKey(row)}>
                   {columns.map((column) => (
-                    <Table.Td
+                    <td
                       key={column.key}
                       role="cell"
                       data-main={column.key === main || undefined}
@@ -67,14 +62,14 @@ export function StackTable<T>({
                       }
                     >
                       {column.cell(row)}
-                    </Table.Td>
+                    </td>
                   ))}
                 </Table.Tr>
                 {opened && (
                   <Table.Tr role="row" className="stack-below">
-                    <Table.Td role="cell" colSpan={columns.length}>
+                    <td role="cell" colSpan={columns.length}>
                       {opened}
-                    </Table.Td>
+                    </td>
                   </Table.Tr>
                 )}
               </Fragment>

@@ -1,21 +1,22 @@
 import { Text, Tooltip } from "@mantine/core";
-import { useNow, useZone } from "../app/clock";
+import { memo } from "react";
+import { useByNow, useZone } from "../app/clock";
 import { absolute, ago } from "../format/time";
 
 /** How long ago something was; the time itself on hover, focus and copy. */
-export function Ago({ ms }: { ms: number | string | null | undefined }) {
-  const now = useNow();
-  const zone = useZone((state) => state.zone);
-  if (ms == null) return <Text span>–</Text>;
+export const Ago = memo(function Ago({ ms }: { ms: number | string | null | undefined }) {
   const at = typeof ms === "string" ? Date.parse(ms) : ms;
+  const said = useByNow((now) => (at == null ? undefined : ago(at, now)));
+  const zone = useZone((state) => state.zone);
+  if (at == null) return <Text span>–</Text>;
   return (
     <Tooltip label={absolute(at, zone)}>
       <time dateTime={new Date(at).toISOString()} tabIndex={0}>
-        {ago(at, now)}
+        {said}
       </time>
     </Tooltip>
   );
-}
+});
 
 /** The time with its zone. */
 export function At({ ms }: { ms: number | string | null | undefined }) {

@@ -1,9 +1,10 @@
 import { Badge } from "@mantine/core";
+import { memo } from "react";
 import { LOOKS, type Standing } from "./states";
 import { WORDS } from "./verdict";
 
 /** A state as colour, shape and word. */
-export function StandingBadge({ standing }: { standing: Standing }) {
+export const StandingBadge = memo(function StandingBadge({ standing }: { standing: Standing }) {
   const look = LOOKS[standing];
   return (
     <Badge
@@ -17,4 +18,4 @@ export function StandingBadge({ standing }: { standing: Standing }) {
       {WORDS[standing]}
     </Badge>
   );
-}
+});

@@ -1,10 +1,11 @@
 import { Group } from "@mantine/core";
+import { memo } from "react";
 import { LinkAnchor } from "../parts/LinkAnchor";
 import { StandingBadge } from "./StandingBadge";
 import type { Standing } from "./states";
 
 /** How a workflow stands, and the way to it. */
-export function WorkflowName({ id, standing }: { id: string; standing: Standing }) {
+export const WorkflowName = memo(function WorkflowName({ id, standing }: { id: string; standing: Standing }) {
   return (
     <Group gap="xs" data-workflow={id}>
       <StandingBadge standing={standing} />
@@ -19,4 +20,4 @@ export function WorkflowName({ id, standing }: { id: string; standing: Standing 
       </LinkAnchor>
     </Group>
   );
-}
+});

@@ -1,7 +1,7 @@
 import { Anchor, Button, Stack, Text, Title } from "@mantine/core";
 import { useQuery } from "@tanstack/react-query";
 import { Link } from "@tanstack/react-router";
-import type { ReactNode } from "react";
+import { memo, type ReactNode } from "react";
 import { overviewQuery, type Brief } from "../../api/overview";
 import { useMay } from "../../app/session";
 import { useJudged, type Judged } from "../../app/verdicts";
@@ -68,7 +68,7 @@ function Verdicts({ workflows }: { workflows: readonly Brief[] }) {
 }
 
 /** The nodes, and what of them needs a person. */
-function Nodes() {
+const Nodes = memo(function Nodes() {
   return (
     <>
       <ClusterLine />
@@ -76,7 +76,7 @@ function Nodes() {
       <Disks />
     </>
   );
-}
+});
 
 function Section({
   title,

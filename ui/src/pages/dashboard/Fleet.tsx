@@ -18,7 +18,7 @@ const isFailure = (error: unknown) => error != null && !WITHOUT.includes(asProbl
 
 /** How many nodes there are, and how many may still be lost. */
 export function ClusterLine() {
-  const query = useQuery(clusterQuery);
+  const query = useQuery({ ...clusterQuery, select: quorum });
   if (!query.data)
     return isFailure(query.error) ? (
       <Failure error={query.error} retry={() => void query.refetch()} />
@@ -27,7 +27,7 @@ export function ClusterLine() {
         &nbsp;
       </Text>
     );
-  const { alarming, sentence } = quorum(query.data);
+  const { alarming, sentence } = query.data;
   const line = (
     <Group gap={6} wrap="nowrap" align="flex-start">
       <IconAffiliate size={18} aria-hidden style={{ flexShrink: 0 }} />
@@ -71,8 +71,7 @@ export function Stranded() {
 
 /** Disks that are nearly full, the fullest first: while there is room nothing is refused yet. */
 export function Disks() {
-  const { data } = useQuery(clusterQuery);
-  const tight = tightest(data?.members ?? []);
+  const { data: tight = [] } = useQuery({ ...clusterQuery, select: ({ members }) => tightest(members) });
   if (tight.length === 0) return null;
   const words = dashboardText.disks;
   return (

@@ -1,5 +1,6 @@
 import { Group, Stack, Title } from "@mantine/core";
 import { useQuery } from "@tanstack/react-query";
+import { memo } from "react";
 import { timelineQuery } from "../../api/history";
 import { Moment } from "../../history/Moment";
 import { Ranges, usePast } from "../../history/Past";
@@ -8,7 +9,7 @@ import { Loaded } from "../../parts/Loaded";
 import { historyText } from "../../text/history";
 
 /** What has happened while nobody looked. */
-export function Lately() {
+export const Lately = memo(function Lately() {
   const { range, atMs, setRange, pick } = usePast("12h");
   const query = useQuery(timelineQuery(undefined, range));
   return (
@@ -29,4 +30,4 @@ export function Lately() {
       </Loaded>
     </Stack>
   );
-}
+});

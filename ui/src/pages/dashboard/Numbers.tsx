@@ -1,8 +1,8 @@
 import { Card, Group, SimpleGrid, Text } from "@mantine/core";
 import { useQuery } from "@tanstack/react-query";
-import type { ReactNode } from "react";
-import { clusterQuery } from "../../api/cluster";
-import { historyQuery, type Range } from "../../api/history";
+import { memo, useMemo, type ReactNode } from "react";
+import { clusterQuery, type Cluster } from "../../api/cluster";
+import { historyQuery, type History, type Range } from "../../api/history";
 import type { Judged } from "../../app/verdicts";
 import { bytes, count, rate } from "../../format/numbers";
 import { span } from "../../format/time";
@@ -14,43 +14,49 @@ import { byRoom, sums } from "./order";
 
 const words = dashboardText.numbers;
 
+const LOOK = (
+  <LinkAnchor to="/dead-letters" size="xs">
+    {words.look}
+  </LinkAnchor>
+);
+
+/** The fullest disk as it is shown: its bytes are never the same twice. */
+function leastRoom({ members }: Cluster) {
+  const [node] = byRoom(members);
+  return node && { free: bytes(node.disk.free_bytes), of: words.of(bytes(node.disk.total_bytes), node.name) };
+}
+
+function linesOf(history: History) {
+  const { taken, waiting, dead_letters: dead, free_bytes: free } = history.whole;
+  const line = (values: readonly (number | null | undefined)[]) => values.map((value) => value ?? null);
+  return { taken: rates(history, taken), waiting: line(waiting), dead: line(dead), free: free && line(free) };
+}
+
 /** What moves, waits and fails in all, with how it was over the last hours. */
 export function Numbers({ judged, range }: { judged: readonly Judged[]; range: Range }) {
   const { data: history } = useQuery({ ...historyQuery({}, range), select: begun });
-  const { data: cluster } = useQuery(clusterQuery);
+  const { data: fullest } = useQuery({ ...clusterQuery, select: leastRoom });
+  const lines = useMemo(() => history && linesOf(history), [history]);
   const now = sums(judged);
-  const [fullest] = byRoom(cluster?.members ?? []);
-  const line = (of: "waiting" | "dead_letters" | "lag_ms") =>
-    history?.whole[of].map((value) => value ?? null);
   return (
     <SimpleGrid cols={{ base: 2, md: 4 }} spacing="xs" component="section" aria-label={words.title}>
-      <Figure
-        name={words.in}
-        value={rate(now.inRate)}
-        values={history && rates(history, history.whole.taken)}
-      >
+      <Figure name={words.in} value={rate(now.inRate)} values={lines?.taken}>
         {words.out(rate(now.outRate))}
       </Figure>
-      <Figure name={words.waiting} value={count(now.waiting)} values={line("waiting")}>
+      <Figure name={words.waiting} value={count(now.waiting)} values={lines?.waiting}>
         {now.oldestMs === undefined ? words.nothingOld : words.oldest(span(now.oldestMs))}
       </Figure>
-      <Figure name={words.dead} value={count(now.dead)} values={line("dead_letters")}>
-        <LinkAnchor to="/dead-letters" size="xs">
-          {words.look}
-        </LinkAnchor>
+      <Figure name={words.dead} value={count(now.dead)} values={lines?.dead}>
+        {LOOK}
       </Figure>
-      <Figure
-        name={words.disk}
-        value={fullest ? bytes(fullest.disk.free_bytes) : "–"}
-        values={history?.whole.free_bytes?.map((value) => value ?? null)}
-      >
-        {fullest && words.of(bytes(fullest.disk.total_bytes), fullest.name)}
+      <Figure name={words.disk} value={fullest?.free ?? "–"} values={lines?.free}>
+        {fullest?.of}
       </Figure>
     </SimpleGrid>
   );
 }
 
-function Figure({
+const Figure = memo(function Figure({
   name,
   value,
   values,
@@ -77,4 +83,4 @@ function Figure({
       </Text>
     </Card>
   );
-}
+});

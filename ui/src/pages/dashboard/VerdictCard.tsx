@@ -1,5 +1,5 @@
 import { Card, Stack, Text } from "@mantine/core";
-import type { ReactNode } from "react";
+import { memo, type ReactNode } from "react";
 import { useNameOf } from "../../app/names";
 import type { Judged } from "../../app/verdicts";
 import { count, rate } from "../../format/numbers";
@@ -18,7 +18,6 @@ export function VerdictCard(judged: Judged) {
   const nameOf = useNameOf();
   const lagging = status?.sinks.filter((sink) => sink.lagging && sink.blocked == null) ?? [];
   const words = dashboardText.figures;
-  const dead = status?.dead_letters;
   return (
     <Card withBorder p="sm">
       <div className={classes["card"]}>
@@ -39,22 +38,34 @@ export function VerdictCard(judged: Judged) {
           <Figure name={words.in}>{rate(pulse?.inRate)}</Figure>
           <Figure name={words.out}>{rate(slowest(pulse?.outRates))}</Figure>
           <Figure name={words.waiting}>{count(status ? waitingMessages(status) : null)}</Figure>
-          <Figure name={words.dead}>
-            {dead == null || dead === 0 ? (
-              count(dead)
-            ) : (
-              <LinkAnchor to="/dead-letters" search={{ workflow: workflow.id }} inherit>
-                {dashboardText.deadLetters(count(dead))}
-              </LinkAnchor>
-            )}
-          </Figure>
+          <Dead workflow={workflow.id} letters={status?.dead_letters} />
         </dl>
       </div>
     </Card>
   );
 }
 
-function Figure({ name, children }: { name: string; children: ReactNode }) {
+const Dead = memo(function Dead({
+  workflow,
+  letters,
+}: {
+  workflow: string;
+  letters: number | null | undefined;
+}) {
+  return (
+    <Figure name={dashboardText.figures.dead}>
+      {letters == null || letters === 0 ? (
+        count(letters)
+      ) : (
+        <LinkAnchor to="/dead-letters" search={{ workflow }} inherit>
+          {dashboardText.deadLetters(count(letters))}
+        </LinkAnchor>
+      )}
+    </Figure>
+  );
+});
+
+const Figure = memo(function Figure({ name, children }: { name: string; children: ReactNode }) {
   return (
     <div>
       <Text component="dt" size="xs" c="dimmed">
@@ -65,4 +76,4 @@ function Figure({ name, children }: { name: string; children: ReactNode }) {
       </Text>
     </div>
   );
-}
+});

@@ -1,7 +1,7 @@
 import { ActionIcon, Badge, CopyButton, Text, Tooltip } from "@mantine/core";
 import { IconCheck, IconCopy } from "@tabler/icons-react";
 import { useVirtualizer } from "@tanstack/react-virtual";
-import { useEffect, useRef } from "react";
+import { memo, useEffect, useRef } from "react";
 import type { LogLevel, LogLine } from "../../api/logs";
 import { useZone } from "../../app/clock";
 import { absolute } from "../../format/time";
@@ -90,7 +90,7 @@ function said({ message, workflow }: LogLine): string {
   return workflow == null ? message : message.replace(` workflow=${workflow}`, "");
 }
 
-function Line({ line }: { line: LogLine }) {
+const Line = memo(function Line({ line }: { line: LogLine }) {
   const zone = useZone((state) => state.zone);
   const look = LOOKS[line.level];
   const time = absolute(line.at_ms, zone);
@@ -137,4 +137,4 @@ function Line({ line }: { line: LogLine }) {
       </CopyButton>
     </>
   );
-}
+});

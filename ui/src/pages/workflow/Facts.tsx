@@ -1,6 +1,6 @@
 import { Text } from "@mantine/core";
 import { useQuery } from "@tanstack/react-query";
-import type { ReactNode } from "react";
+import { memo, type ReactNode } from "react";
 import { versionsQuery, type Held } from "../../api/workflows";
 import { useLive } from "../../app/live";
 import { count, grouped, rate } from "../../format/numbers";
@@ -37,14 +37,9 @@ export function Facts({ held }: { held: Held }) {
     <section aria-label={text.title}>
       <dl className={classes["facts"]}>
         {facts.map(([name, value]) => (
-          <div key={name}>
-            <Text component="dt" size="xs" c="dimmed">
-              {name}
-            </Text>
-            <Text component="dd" m={0} size="sm">
-              {value}
-            </Text>
-          </div>
+          <Fact key={name} name={name}>
+            {value}
+          </Fact>
         ))}
       </dl>
       {runs != null && runs !== view.version && (
@@ -55,3 +50,16 @@ export function Facts({ held }: { held: Held }) {
     </section>
   );
 }
+
+const Fact = memo(function Fact({ name, children }: { name: string; children: ReactNode }) {
+  return (
+    <div>
+      <Text component="dt" size="xs" c="dimmed">
+        {name}
+      </Text>
+      <Text component="dd" m={0} size="sm">
+        {children}
+      </Text>
+    </div>
+  );
+});

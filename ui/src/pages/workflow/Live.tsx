@@ -84,7 +84,7 @@ export function Live({
             ]}
           />
         </Group>
-        <Age id={id} />
+        {isLost && <Age id={id} />}
         {runs === undefined && <Text size="sm">{text.stopped(version)}</Text>}
         {runs !== undefined && runs !== version && <Text size="sm">{text.older(runs, version)}</Text>}
         <div className={classes["beside"]} data-stale={isLost || undefined}>
@@ -124,9 +124,8 @@ export function Live({
 /** How old the values are, once nothing is heard any more. */
 function Age({ id }: { id: string }) {
   const atMs = useLive((live) => live.pulses[id]?.status.at_ms);
-  const isLost = useLive((live) => live.lostAtMs !== undefined);
   const now = useNow();
-  if (!isLost || atMs === undefined) return null;
+  if (atMs === undefined) return null;
   return (
     <Text size="sm" fw={600} data-testid="stale">
       {text.stale(span(now - atMs))}

@@ -17,7 +17,8 @@ export function StartStop({ workflow, size = "sm" }: { workflow: Workflow; size?
   const [asked, setAsked] = useState(false);
   const [drain, setDrain] = useState(false);
   const client = useQueryClient();
-  const pulse = useLive((live) => live.pulses[workflow.id]);
+  // What waits is told in the question alone.
+  const pulse = useLive((live) => (asked ? live.pulses[workflow.id] : undefined));
   const { id, active } = workflow;
   const words = active ? workflowText.stop : workflowText.start;
   const label = active ? base.action.stop : base.action.start;
