@@ -22,11 +22,13 @@ function nextLooks() {
 }
 
 /** Debian's, unless `CHROMIUM` names another. */
+export const CHROMIUM = {
+  executablePath: process.env.CHROMIUM ?? "/usr/bin/chromium",
+  args: ["--no-sandbox", "--disable-gpu", "--disable-quic", "--no-first-run"],
+};
+
 export function launch() {
-  return chromium.launch({
-    executablePath: process.env.CHROMIUM ?? "/usr/bin/chromium",
-    args: ["--no-sandbox", "--disable-gpu", "--disable-quic", "--no-first-run"],
-  });
+  return chromium.launch(CHROMIUM);
 }
 
 /** A browser that nobody is logged in with, or whoever `storageState` is of. */

@@ -1,11 +1,16 @@
 // A tab that stays open while messages come in: what it costs, and whether it grows.
+import assert from "node:assert/strict";
+import { setTimeout as sleep } from "node:timers/promises";
 import { setUp, visitor } from "../browser.mjs";
 import { furnish, WORKFLOWS } from "../furnish.mjs";
 import { startNode } from "../node.mjs";
 import { heap } from "./load.mjs";
 import { pace } from "./report.mjs";
+import { undriven } from "./undriven.mjs";
 
 const LOOKS = 10;
+
+const CHANGES_WITHIN_S = 60;
 
 const PAGES = ["/", "/workflows/clicks", "/logs"];
 
@@ -36,38 +41,50 @@ async function held(client) {
   return bytes;
 }
 
+/** Whether a tab is where it was opened, in view, and changes: one that stands still would cost nothing. */
+async function isAlive(client, path) {
+  const ask = async (expression) => (await client.send("Runtime.evaluate", { expression })).result.value;
+  if ((await ask("`${document.visibilityState} ${location.pathname}`")) !== `visible ${path}`) return false;
+  const before = await ask("document.body.textContent");
+  for (let waited = 0; waited < CHANGES_WITHIN_S; waited += 1) {
+    await sleep(1_000);
+    if ((await ask("document.body.textContent")) !== before) return true;
+  }
+  return false;
+}
+
 const mean = (values) => values.reduce((sum, each) => sum + each, 0) / values.length;
 
 /** Looks at pages in tabs beside each other for `MINUTES`. */
 export async function watch(report, browser) {
   const node = await startNode({ workflows: WORKFLOWS });
-  const machine = await browser.newBrowserCDPSession();
+  const machine = undriven();
   try {
     const admin = await visitor(browser, node);
     await setUp(admin, node);
     await furnish(admin, node);
-    const state = await admin.context().storageState();
+    const cookies = await admin.context().cookies();
+    await admin.context().close();
     const tabs = [];
     for (const path of PAGES) {
-      const page = await visitor(browser, node, { storageState: state });
-      await page.goto(path);
-      tabs.push({ path, client: await page.context().newCDPSession(page), heaps: [], scripts: [] });
+      tabs.push({ path, client: await machine.open(`${node.url}${path}`, cookies), heaps: [], scripts: [] });
     }
-    // It would be one more.
-    await admin.goto("about:blank");
     const look = async () => {
       for (const { client, scripts } of tabs) scripts.push(await heap(client));
     };
-    await admin.waitForTimeout(5_000);
+    await sleep(5_000);
     await look();
     const seconds = (pace.minutes * 60) / LOOKS;
     let busy = 0;
     for (let at = 0; at < LOOKS; at += 1) {
       const before = await used(machine);
-      await admin.waitForTimeout(seconds * 1000);
+      await sleep(seconds * 1000);
       busy += (await used(machine)) - before;
       await look();
-      for (const { client, heaps } of tabs) heaps.push(await held(client));
+      for (const { path, client, heaps } of tabs) {
+        assert.ok(await isAlive(client, path), `${path} is not shown, or shows nothing new`);
+        heaps.push(await held(client));
+      }
     }
     const share = (100 * busy) / (seconds * LOOKS);
     report.add(`${PAGES.length} tabs watched`, "processor, together", "% core", share, 5 * PAGES.length);
@@ -97,6 +114,7 @@ export async function watch(report, browser) {
       );
     }
   } finally {
+    await machine.close();
     await node.stop();
   }
 }
