@@ -15,6 +15,8 @@ export const pace = {
   only: process.env.ONLY || undefined,
   /** So long a tab is watched while messages come in. */
   minutes: Number(process.env.MINUTES || (flag("QUICK") ? 0.5 : 3)),
+  /** Those tabs make no machine code of their scripts, which stands in the heap beside their data. */
+  noJit: flag("NO_JIT"),
 };
 
 /** How often each thing is done. */
@@ -42,7 +44,7 @@ function commit() {
 export function begin(browserVersion) {
   const cpu = cpus()[0]?.model ?? "unknown";
   const memory = Math.round(totalmem() / 2 ** 20);
-  const settings = ["QUICK", "ONLY", "MINUTES"].filter((name) => process.env[name]);
+  const settings = ["QUICK", "ONLY", "MINUTES", "NO_JIT"].filter((name) => process.env[name]);
   const command = [...settings.map((name) => `${name}=${process.env[name]}`), "make bench-ui"].join(" ");
   console.log(`bench ui: ${availableParallelism()} cores (${cpu}), ${memory} MiB, linux ${release()}`);
   console.log(`command: ${command}`);

@@ -45,14 +45,16 @@ function speak([, , , input, output]) {
   });
 }
 
-/** Starts it. It takes the protocol's questions about the whole browser, and `open` gives a client for a new tab. */
-export function undriven() {
+/** Starts it, with `more` flags. It takes the protocol's questions about the whole browser, and `open` gives a client for a new tab. */
+export function undriven(more = []) {
   const profile = mkdtempSync(join(tmpdir(), "hermod-browser-"));
-  const flags = [...CHROMIUM.args, ...FLAGS, `--user-data-dir=${profile}`, "about:blank"];
+  const flags = [...CHROMIUM.args, ...FLAGS, ...more, `--user-data-dir=${profile}`, "about:blank"];
   const child = spawn(CHROMIUM.executablePath, flags, {
-    stdio: ["ignore", "ignore", "ignore", "pipe", "pipe"],
+    stdio: ["ignore", "ignore", "pipe", "pipe", "pipe"],
   });
-  const ended = once(child, "exit");
+  // Its other processes write to the profile too, and hold its error output until they end.
+  const ended = once(child, "close");
+  child.stderr.resume();
   const session = speak(child.stdio);
   const { send } = session(undefined);
   return {

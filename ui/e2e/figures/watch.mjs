@@ -58,7 +58,7 @@ const mean = (values) => values.reduce((sum, each) => sum + each, 0) / values.le
 /** Looks at pages in tabs beside each other for `MINUTES`. */
 export async function watch(report, browser) {
   const node = await startNode({ workflows: WORKFLOWS });
-  const machine = undriven();
+  const machine = undriven(pace.noJit ? ["--js-flags=--jitless"] : []);
   try {
     const admin = await visitor(browser, node);
     await setUp(admin, node);
@@ -114,7 +114,6 @@ export async function watch(report, browser) {
       );
     }
   } finally {
-    await machine.close();
-    await node.stop();
+    await Promise.all([machine.close(), node.stop()]);
   }
 }
