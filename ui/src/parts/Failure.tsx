@@ -43,6 +43,7 @@ export function Failure({ error, retry }: { error: unknown; retry?: (() => void)
         )}
         <Text size="sm">
           <Said>{away ? text.state.unreachableHint : problem.hint}</Said>
+          {away && retry && ` ${text.state.triesAgain}`}
         </Text>
         <Group gap="xs">
           {retry && (
