@@ -103,3 +103,30 @@ test("older ones than those that are listed are sent again too, back to the time
   const lines = readFileSync(join(node.directory, "lines.ndjson"), "utf8").trim().split("\n");
   assert.deepEqual(lines.slice(125), many);
 });
+
+test("with a text those that have it are sent, also after a request that got no answer", async () => {
+  await open(page, "/workflows/kept?tab=messages&contains=Lima");
+  await listed("Lima");
+  await page.route("**/send-again", (route) => route.abort(), { times: 1 });
+  await button("Send these again").click();
+  await button("Send").click();
+  await page.getByTestId("sent").getByText("is not known").waitFor();
+  assert.doesNotMatch(await page.getByRole("dialog").textContent(), /tries again by itself/);
+  await button("Send the rest").click();
+  await page.getByTestId("sent").getByText("1 message sent again").waitFor();
+  await delivered(246);
+  assert.match(readFileSync(join(node.directory, "lines.ndjson"), "utf8"), /"Lima"}\n$/);
+});
+
+test("numbers of one node are not sent once another has the workflow", async () => {
+  const status = await ask(page, "GET", "/api/workflows/kept/status");
+  const streams = [];
+  await page.route("**/api/events?*", (route) => void streams.push(route));
+  await open(page, "/workflows/kept?tab=messages");
+  await button("Send these again").click();
+  await button("Send").waitFor();
+  const body = `event: status\ndata: ${JSON.stringify([{ ...status, node: "another" }])}\n\n`;
+  await streams.at(-1).fulfill({ contentType: "text/event-stream", body });
+  await page.getByText("Another node has the workflow").waitFor();
+  assert.equal(await button("Send").count(), 0);
+});

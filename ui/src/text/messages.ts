@@ -33,5 +33,7 @@ export const messagesText = {
     goOn: "Send the rest",
     sent: (messages: number) => `${plural(messages, "message")} sent again.`,
     left: "The rest was not sent.",
+    unsure: "Whether the next thousand were sent is not known; the rest was not.",
+    moved: "Another node has the workflow, and these messages are not among its own.",
   },
 } as const;

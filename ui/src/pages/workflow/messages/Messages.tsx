@@ -62,7 +62,11 @@ function Found({ held, search }: { held: Held; search: WorkflowSearch }) {
   const status = useLive((live) => live.pulses[id]?.status) ?? held.view.status;
   const [opened, setOpened] = useState<KeptMessage>();
   // The list may change while they are sent.
-  const [sending, setSending] = useState<{ seqs: Seqs; first: number | undefined }>();
+  const [sending, setSending] = useState<{
+    seqs: Seqs;
+    first: number | undefined;
+    node: string | null | undefined;
+  }>();
   const messages = query.data?.pages.flatMap((page) => page.data) ?? [];
   const seqs = listed(messages, status?.node);
   const hasTimes = (times.since ?? times.until) !== undefined;
@@ -88,7 +92,9 @@ function Found({ held, search }: { held: Held; search: WorkflowSearch }) {
         {seqs && status?.state === "running" && (
           <Button
             variant="default"
-            onClick={() => setSending({ seqs, first: older(query.data?.pages ?? [], status.node) })}
+            onClick={() =>
+              setSending({ seqs, first: older(query.data?.pages ?? [], status.node), node: status.node })
+            }
           >
             {text.again.open}
           </Button>
@@ -118,7 +124,9 @@ function Found({ held, search }: { held: Held; search: WorkflowSearch }) {
       {sending && (
         <SendAgain
           id={id}
-          {...sending}
+          seqs={sending.seqs}
+          first={sending.first}
+          isMoved={status?.node !== sending.node}
           contains={contains}
           sinks={status?.sinks.map((sink) => sink.id) ?? []}
           onClose={() => setSending(undefined)}

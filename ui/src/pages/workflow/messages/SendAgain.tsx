@@ -1,6 +1,7 @@
 import { Button, Checkbox, Group, Modal, Progress, SegmentedControl, Stack, Text } from "@mantine/core";
 import { useEffect, useRef, useState } from "react";
 import { sendAgain } from "../../../api/messages";
+import { asProblem } from "../../../api/problem";
 import { useNameOf } from "../../../app/names";
 import { Failure } from "../../../parts/Failure";
 import { text as base } from "../../../text/en";
@@ -15,13 +16,22 @@ interface Props {
   readonly seqs: Seqs;
   /** Where older ones of the same time begin, if there are any. */
   readonly first: number | undefined;
+  /** Another node has the workflow: there the numbers are those of other messages. */
+  readonly isMoved: boolean;
   readonly contains: string | undefined;
   readonly sinks: readonly string[];
   readonly onClose: () => void;
 }
 
+/** Whether a request that has failed may have been carried out all the same. */
+function mayBeSent(error: unknown): boolean {
+  if (error == null) return false;
+  const problem = asProblem(error);
+  return problem.isUnreachable || problem.status >= 500;
+}
+
 /** Sends messages once more, piece by piece; whoever stops it is told what was sent. */
-export function SendAgain({ id, seqs: listed, first, contains, sinks, onClose }: Props) {
+export function SendAgain({ id, seqs: listed, first, isMoved, contains, sinks, onClose }: Props) {
   const nameOf = useNameOf();
   const [isWhole, setWhole] = useState(false);
   const seqs = isWhole && first !== undefined ? { ...listed, from: first } : listed;
@@ -31,12 +41,12 @@ export function SendAgain({ id, seqs: listed, first, contains, sinks, onClose }:
   const [error, setError] = useState<unknown>();
   const [state, setState] = useState<"asked" | "runs" | "over">("asked");
   const isStopped = useRef(false);
-  // Nothing is sent on where nobody sees how it ends.
+  // Nothing is sent on where nobody sees how it ends, nor by another node.
   useEffect(
     () => () => {
       isStopped.current = true;
     },
-    [],
+    [isMoved],
   );
   const goesOn = () => !isStopped.current;
   const stop = () => {
@@ -96,9 +106,14 @@ export function SendAgain({ id, seqs: listed, first, contains, sinks, onClose }:
           <>
             <Progress value={Math.max(state === "runs" ? 5 : 0, 100 * done)} aria-label={text.title} />
             <Text size="sm" role="status" data-testid="sent">
-              {text.sent(sent)} {isLeft && text.left}
+              {text.sent(sent)} {isLeft && (mayBeSent(error) ? text.unsure : text.left)}
             </Text>
           </>
+        )}
+        {isMoved && (
+          <Text size="sm" role="alert">
+            {text.moved}
+          </Text>
         )}
         {error != null && <Failure error={error} />}
         <Group justify="flex-end">
@@ -111,7 +126,7 @@ export function SendAgain({ id, seqs: listed, first, contains, sinks, onClose }:
               {state === "over" ? base.action.close : base.action.cancel}
             </Button>
           )}
-          {(state === "asked" || isLeft) && (
+          {(state === "asked" || isLeft) && !isMoved && (
             <Button disabled={chosen.length === 0} onClick={() => void run()}>
               {isLeft ? text.goOn : text.send}
             </Button>
