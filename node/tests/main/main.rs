@@ -2,9 +2,13 @@
 
 // The attribute tells clippy that these modules are tests as a whole.
 #[cfg(test)]
+mod authentication;
+#[cfg(test)]
 mod bad_input;
 #[cfg(test)]
 mod causes;
+#[cfg(test)]
+mod cdc_safety;
 #[cfg(test)]
 mod checkout;
 #[cfg(test)]
@@ -28,6 +32,8 @@ mod draining;
 #[cfg(test)]
 mod examples;
 #[cfg(test)]
+mod fault_isolation;
+#[cfg(test)]
 mod full_disk;
 #[cfg(test)]
 mod http;
@@ -35,6 +41,8 @@ mod http;
 mod importing;
 #[cfg(test)]
 mod incoming;
+#[cfg(test)]
+mod input_validation;
 #[cfg(test)]
 mod jobs;
 #[cfg(test)]
@@ -45,11 +53,15 @@ mod manual;
 #[cfg(test)]
 mod monitoring;
 #[cfg(test)]
+mod operations;
+#[cfg(test)]
 mod packaging;
 #[cfg(test)]
 mod past;
 #[cfg(test)]
 mod platform;
+#[cfg(test)]
+mod privileges;
 #[cfg(test)]
 mod process;
 #[cfg(test)]
