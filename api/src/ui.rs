@@ -231,7 +231,11 @@ mod tests {
         let (headers, body) = get(&ui, "/workflows").await.unwrap();
         assert_eq!(headers[CONTENT_TYPE], "text/html; charset=utf-8");
         let page = String::from_utf8_lossy(&body);
-        for command in ["make ui", "cargo install --path node", "hermod setup"] {
+        for command in [
+            "make ui",
+            "cargo install --locked --path node",
+            "hermod setup",
+        ] {
             assert!(page.contains(command), "{command}");
         }
         assert!(!ui.is_there());

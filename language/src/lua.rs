@@ -288,6 +288,9 @@ impl State {
         } else if original.is_some() {
             // Of a key that stands twice a value has one.
             message.payload.value_mut().map_err(mlua::Error::runtime)?;
+            if let Ok(value) = payload.value_mut() {
+                payload = message.payload.derived(value.take());
+            }
         }
         Ok(Made {
             payloads: vec![payload],

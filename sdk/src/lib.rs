@@ -24,6 +24,7 @@ mod discovery;
 mod duration;
 mod entry;
 mod error;
+mod exponents;
 mod format;
 mod fresh;
 mod group;

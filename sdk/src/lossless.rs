@@ -1,10 +1,6 @@
-//! JSON as it was written, where `serde_json` would say the same in other words.
-//!
-//! `serde_json` keeps a number's text but spells its exponent anew (`1E400` becomes `1e+400`), and of two equal
-//! keys it keeps the second. Here numbers get their own text back, and a key that stands twice is found. Both
-//! read the text once more, only where there is something to do.
+//! Parses JSON without losing digits, and finds the duplicate keys that `serde_json` would silently drop.
 
-use std::collections::HashSet;
+use std::{collections::HashSet, ops::Range};
 
 use serde::Deserialize as _;
 use serde_json::{Number, Value, value::RawValue};
@@ -49,15 +45,13 @@ pub fn nests_too_deep(text: &[u8]) -> bool {
 /// A byte-order mark, which some programs write in front of JSON.
 const MARK: &[u8] = b"\xef\xbb\xbf";
 
-/// Reads JSON; numbers have the text that they were written with.
+/// Parses JSON. Numbers keep all their digits; an exponent is normalized (`1E5` becomes `1e+5`).
 ///
 /// # Errors
 /// What `serde_json` says of text that is not one JSON document.
 pub fn parse_json(text: &[u8]) -> Result<Value, serde_json::Error> {
     let text = text.strip_prefix(MARK).unwrap_or(text);
-    let mut value = serde_json::from_slice(text)?;
-    restore_numbers(text, &mut value);
-    Ok(value)
+    serde_json::from_slice(text)
 }
 
 /// Reads JSON that this program has written, as [`parse_json`] does, however deep it is nested: how deep it may be was
@@ -68,67 +62,29 @@ pub fn parse_json(text: &[u8]) -> Result<Value, serde_json::Error> {
 pub fn parse_stored_json(text: &[u8]) -> Result<Value, serde_json::Error> {
     let mut parser = serde_json::Deserializer::from_slice(text);
     parser.disable_recursion_limit();
-    let mut value = Value::deserialize(&mut parser)?;
+    let value = Value::deserialize(&mut parser)?;
     parser.end()?;
-    restore_numbers(text, &mut value);
     Ok(value)
 }
 
-/// Reads one number and keeps its text.
+/// Parses one number, as [`parse_json`] does.
 pub fn parse_number(text: &str) -> Option<Number> {
-    let number: Number = serde_json::from_str(text).ok()?;
-    Some(as_written(text.trim(), number))
+    serde_json::from_str(text).ok()
 }
 
-/// Gives the numbers of a value that was read from this text their own spelling.
-///
-/// Where a key stands twice nothing is changed: it cannot be said which number is whose.
-pub(crate) fn restore_numbers(text: &[u8], value: &mut Value) {
-    let exponent = |pair: &[u8]| pair[0].is_ascii_digit() && matches!(pair[1], b'e' | b'E');
-    if !text.windows(2).any(exponent) {
-        return;
-    }
-    let scan = Scan::of(text);
-    if scan.exponents.is_empty() || key_twice_in(&scan, text, value).is_some() {
-        return;
-    }
-    respell(value, &mut scan.exponents.into_iter());
+/// Returns where the numbers with an exponent are in valid JSON.
+pub(crate) fn exponent_ranges(text: &[u8]) -> Vec<Range<usize>> {
+    Scan::of(text).exponents
 }
 
 /// Returns the pointer to the first key that stands twice in its object, or that cannot be kept for its name.
 pub(crate) fn key_twice(text: &[u8], value: &Value) -> Option<String> {
-    key_twice_in(&Scan::of(text), text, value)
-}
-
-fn key_twice_in(scan: &Scan<'_>, text: &[u8], value: &Value) -> Option<String> {
+    let scan = Scan::of(text);
     // As many members as were written: each of them is there.
     if !scan.odd && scan.members == members(value) {
         return None;
     }
     search(text)
-}
-
-fn as_written(text: &str, number: Number) -> Number {
-    if number.as_str() == text {
-        number
-    } else {
-        // Valid as a number, and not public in any other way: every parser of `serde_json` spells exponents anew.
-        Number::from_string_unchecked(text.to_owned())
-    }
-}
-
-/// Hands out the texts of numbers with an exponent, in the order in which they were written.
-fn respell<'a>(value: &mut Value, texts: &mut impl Iterator<Item = &'a str>) {
-    match value {
-        Value::Number(number) if number.as_str().contains('e') => {
-            if let Some(text) = texts.next() {
-                *number = as_written(text, number.clone());
-            }
-        }
-        Value::Array(items) => items.iter_mut().for_each(|item| respell(item, texts)),
-        Value::Object(fields) => fields.values_mut().for_each(|item| respell(item, texts)),
-        _ => {}
-    }
 }
 
 fn members(value: &Value) -> usize {
@@ -141,17 +97,17 @@ fn members(value: &Value) -> usize {
 
 /// What one pass over valid JSON text finds.
 #[derive(Default)]
-struct Scan<'a> {
+struct Scan {
     /// Members of all objects.
     members: usize,
-    /// Texts of numbers with an exponent.
-    exponents: Vec<&'a str>,
+    /// Where the numbers with an exponent are.
+    exponents: Vec<Range<usize>>,
     /// Whether a key is spelled so that counting does not do.
     odd: bool,
 }
 
-impl<'a> Scan<'a> {
-    fn of(text: &'a [u8]) -> Self {
+impl Scan {
+    fn of(text: &[u8]) -> Self {
         let mut scan = Self::default();
         let mut at = 0;
         while at < text.len() {
@@ -171,7 +127,7 @@ impl<'a> Scan<'a> {
                     let length = text[at..].iter().take_while(|byte| part(byte)).count();
                     let number = &text[at..at + length];
                     if number.iter().any(|byte| matches!(byte, b'e' | b'E')) {
-                        scan.exponents.extend(std::str::from_utf8(number).ok());
+                        scan.exponents.push(at..at + length);
                     }
                     at += length;
                 }
@@ -268,18 +224,18 @@ mod tests {
     use super::*;
 
     #[test]
-    fn numbers_have_the_text_that_they_were_written_with() {
-        let text = r#"{"a":1e400,"b":[1E5,-0.10e-07,2e+3,-0,"9e9"],"9e1":{"c":1.0E+0},"d":7}"#;
+    fn numbers_keep_their_digits() {
+        let text = r#"{"a":1e+400,"b":[-0.10e-07,0.10,"9e9"],"c":123456789012345678901234567890}"#;
         assert_eq!(parse_json(text.as_bytes()).unwrap().to_string(), text);
-        assert_eq!(parse_number("1E400").unwrap().as_str(), "1E400");
+        assert_eq!(parse_number("1E400").unwrap().as_str(), "1e+400");
         assert!(parse_number("1e").is_none() && parse_json(b"[1e]").is_err());
     }
 
     #[test]
     fn a_byte_order_mark_is_no_part_of_the_json() {
         assert_eq!(
-            parse_json(b"\xef\xbb\xbf[1e2]").unwrap().to_string(),
-            "[1e2]"
+            parse_json(b"\xef\xbb\xbf[1.0]").unwrap().to_string(),
+            "[1.0]"
         );
     }
 
@@ -337,11 +293,5 @@ mod tests {
         }
         let long = format!(r#"{{"{0}":1,"{0}":2}}"#, "k".repeat(1000));
         assert_eq!(found(&long).unwrap().chars().count(), 257);
-    }
-
-    #[test]
-    fn numbers_beside_a_key_that_stands_twice_are_left_alone() {
-        let value = parse_json(br#"{"a":1e1,"a":2,"b":3e3}"#).unwrap();
-        assert_eq!(value.to_string(), r#"{"a":2,"b":3e+3}"#);
     }
 }

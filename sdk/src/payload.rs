@@ -5,7 +5,7 @@ use std::{io, sync::Arc};
 use bytes::Bytes;
 use serde_json::Value;
 
-use crate::lossless;
+use crate::{exponents::ExponentNotations, lossless};
 
 /// A message's payload: the bytes as they came, the JSON value read from them, or both.
 ///
@@ -16,6 +16,8 @@ pub struct Payload {
     // At least one of the two is present, except where there is no payload at all.
     bytes: Option<Bytes>,
     value: Option<Arc<Value>>,
+    /// Taken from the bytes when they are dropped for a change.
+    notations: Option<Arc<ExponentNotations>>,
 }
 
 /// The payload was needed as JSON and is not.
@@ -45,6 +47,7 @@ impl Payload {
         Self {
             bytes: None,
             value: None,
+            notations: None,
         }
     }
 
@@ -81,9 +84,14 @@ impl Payload {
     pub fn bytes(&self) -> Bytes {
         match (&self.bytes, &self.value) {
             (Some(bytes), _) => bytes.clone(),
-            (None, Some(value)) => serde_json::to_vec(&**value)
-                .unwrap_or_else(|_| value.to_string().into_bytes())
-                .into(),
+            (None, Some(value)) => {
+                let json = serde_json::to_vec(&**value);
+                let json = json.unwrap_or_else(|_| value.to_string().into_bytes());
+                match &self.notations {
+                    Some(notations) => notations.restore(&json).into(),
+                    None => json.into(),
+                }
+            }
             (None, None) => Bytes::new(),
         }
     }
@@ -92,6 +100,7 @@ impl Payload {
     pub fn head(&self, most: usize) -> Bytes {
         match (&self.bytes, &self.value) {
             (Some(bytes), _) => bytes.slice(..bytes.len().min(most)),
+            (None, Some(_)) if self.notations.is_some() => Self::from(self.bytes()).head(most),
             (None, Some(value)) => {
                 let (text, room) = (Vec::new(), most);
                 let mut head = Head { text, room };
@@ -123,10 +132,25 @@ impl Payload {
             return Err(NotChangeable::KeyTwice { pointer });
         }
         drop(value);
-        self.bytes = None;
+        self.drop_bytes();
         Ok(Arc::make_mut(
             self.value.get_or_insert_with(|| Arc::new(Value::Null)),
         ))
+    }
+
+    /// Returns a payload with a value that was derived from this one's: numbers that both have keep their notation.
+    #[must_use]
+    pub fn derived(&self, value: Value) -> Self {
+        let mut derived = self.clone();
+        derived.drop_bytes();
+        derived.value = Some(Arc::new(value));
+        derived
+    }
+
+    fn drop_bytes(&mut self) {
+        if let Some(bytes) = self.bytes.take() {
+            self.notations = ExponentNotations::of(&bytes).map(Arc::new);
+        }
     }
 
     /// Returns about how many bytes the payload takes.
@@ -192,6 +216,7 @@ impl From<Bytes> for Payload {
         Self {
             bytes: Some(bytes),
             value: None,
+            notations: None,
         }
     }
 }
@@ -201,6 +226,7 @@ impl From<Value> for Payload {
         Self {
             bytes: None,
             value: Some(Arc::new(value)),
+            notations: None,
         }
     }
 }

@@ -87,6 +87,7 @@ impl Transform for Foreach {
             let message = format!("{} elements; {MESSAGES_MAX} are allowed", items.len());
             return Err(TransformError::new(message));
         }
+        let origin = message.payload.derived(Value::Null);
         let mut bytes = 0;
         for (at, item) in items.into_iter().enumerate() {
             let payload = match &rest {
@@ -97,7 +98,7 @@ impl Transform for Foreach {
                 }
                 None => item,
             };
-            let payload = Payload::from(payload);
+            let payload = origin.derived(payload);
             let (payload, before) = if is_gone {
                 (Payload::absent(), Some(payload.bytes()))
             } else {
