@@ -20,6 +20,7 @@
 //! Limits: [`Options`] and [`Limits`] name them all; each has a default, none is off.
 
 mod access;
+mod access_policy;
 mod address;
 mod clock;
 mod code;
@@ -47,6 +48,7 @@ mod worker;
 pub use access::{
     FirstError, PasswordError, SetupOffer, hash_password, make_first_administrator, offer_setup,
 };
+pub use access_policy::AccessPolicy;
 pub use clock::{rfc3339, rfc3339_ms};
 pub use code::Code;
 pub use intake::Intake;

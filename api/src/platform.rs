@@ -20,7 +20,7 @@ use bytes::Bytes;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
-use std::time::Duration;
+use std::{path::Path, time::Duration};
 
 pub use cluster::{Backlog, Cluster, DiskSpace, Member};
 pub use connector::{Connector, Direction, Probe};
@@ -41,7 +41,7 @@ pub use status::{
 pub use tap::{TapCount, TapEnd, TapQuery, Tapped, TappedMessage};
 pub use trace::{Trace, TraceError, TraceOutcome, TraceOutput, TraceStep};
 
-use hermod_sdk::{Message, SourceCommand};
+use hermod_sdk::{Message, SourceCommand, access::ResourceUse};
 use hermod_storage::{EntryDraft, Key};
 
 use crate::{Forwarded, ForwardedAnswer, LogRing};
@@ -119,6 +119,9 @@ impl Error {
     }
 }
 
+/// Reserves push paths and stream names from the check until the save. Dropping it ends the reservation.
+pub type EndpointClaim = Option<tokio::sync::OwnedMutexGuard<()>>;
+
 /// A node and its cluster as the API sees them.
 ///
 /// Calls that need other nodes are `async`; each ends by itself within some seconds. Who may call what was decided
@@ -144,6 +147,25 @@ pub trait Platform: Send + Sync + 'static {
     /// Checks one source or sink, its whole document `{id, type, config, …}`, pointers into it. Secrets as in
     /// [`validate`](Self::validate).
     fn validate_connection(&self, direction: Direction, document: &Value) -> Vec<ProblemAt>;
+
+    /// Lists the files, variables and servers of a source or sink, its whole document with secrets unsealed.
+    fn resources(&self, _direction: Direction, document: &Value) -> Vec<ResourceUse> {
+        hermod_sdk::access::embedded_resources(document, "")
+    }
+
+    /// Returns the node's data directory.
+    fn data_dir(&self) -> Option<&Path> {
+        None
+    }
+
+    /// Checks that saving a bundle gives no workflow a push path or stream name that another one holds. The bundle may lack its
+    /// workflow.
+    ///
+    /// # Errors
+    /// The conflicts, with pointers into the bundle.
+    async fn claim_endpoints(&self, _bundle: &Value) -> Result<EndpointClaim, Vec<ProblemAt>> {
+        Ok(None)
+    }
 
     /// Says which member does not read schemas yet, so that none can be registered; nothing where all do.
     fn schemas_unread(&self) -> Option<String> {

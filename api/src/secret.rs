@@ -2,12 +2,15 @@
 //!
 //! A literal is sealed before it is stored and never leaves again; what is shown is `{"$secret": "set"}`. The same
 //! object, sent back, and an absent value both mean "as it was". References (`${env:NAME}`, `${file:PATH}`) are no
-//! secrets and are kept and shown as they are.
+//! secrets and are kept and shown as they are. A secret is kept only while its [`Destination`] stays the same.
+
+mod destination;
 
 use hermod_storage::Key;
 use serde_json::{Map, Value, json};
 
 use crate::platform::{Direction, Error, Platform, ProblemAt};
+pub(crate) use destination::Destination;
 
 /// The one member of a sealed value.
 const SEALED: &str = "$sealed";
@@ -135,6 +138,7 @@ pub(crate) fn take(
 ) -> Result<(), TakeError> {
     let kind = text(document, "type").to_owned();
     let mut config = document.remove("config").unwrap_or_else(|| json!({}));
+    expand_pairs(platform, direction, &kind, &mut config);
     let mut problems = Vec::new();
     let mut problem = |at: &str, message: &str| {
         problems.push(ProblemAt {
@@ -151,7 +155,11 @@ pub(crate) fn take(
     }
     // A secret is only kept for what it was given to.
     let old = before.filter(|before| text(before, "type") == kind);
-    let old = old.and_then(|before| before.get("config"));
+    let mut old = old.and_then(|before| before.get("config")).cloned();
+    if let Some(old) = &mut old {
+        expand_pairs(platform, direction, &kind, old);
+    }
+    let old = old.as_ref();
     if let Some(old) = old {
         let secrets = platform.secret_pointers(direction, &kind, old);
         for pointer in &secrets {
@@ -194,6 +202,74 @@ pub(crate) fn take(
         Ok(())
     } else {
         Err(TakeError::Problems(problems))
+    }
+}
+
+/// Refuses a document that [`take`] has given a stored secret although its destination has changed.
+///
+/// `given` is the configuration as the request had it.
+pub(crate) fn refuse_redirected(
+    platform: &dyn Platform,
+    direction: Direction,
+    owner: &Key,
+    (given, taken): (&Value, &Map<String, Value>),
+    stored: &Map<String, Value>,
+) -> Result<(), TakeError> {
+    let kind = text(taken, "type");
+    let (Some(config), Some(stored)) = (taken.get("config"), stored.get("config")) else {
+        return Ok(());
+    };
+    let mut given = given.clone();
+    expand_pairs(platform, direction, kind, &mut given);
+    let mut kept = platform.secret_pointers(direction, kind, config);
+    kept.retain(|pointer| {
+        let entered = given.pointer(pointer);
+        entered.is_none_or(|value| only_member(value, SHOWN).is_some())
+            && !config.pointer(pointer).is_none_or(is_reference)
+    });
+    if kept.is_empty() {
+        return Ok(());
+    }
+    let schema = schema(platform, direction, kind);
+    let destination =
+        |config| Ok::<_, Error>(Destination::of(&unsealed(platform, owner, config)?, schema));
+    let (new, old) = (destination(config)?, destination(stored)?);
+    let problems = kept.iter().filter_map(|pointer| {
+        let key = new.changed_key(&old, pointer)?;
+        Some(ProblemAt {
+            pointer: format!("/config{pointer}"),
+            message: format!(
+                "`{key}` has changed, and a stored secret is sent only where it was saved for; enter it again, or remove it with `null`"
+            ),
+            warning: false,
+        })
+    });
+    let problems: Vec<_> = problems.collect();
+    if problems.is_empty() {
+        Ok(())
+    } else {
+        Err(TakeError::Problems(problems))
+    }
+}
+
+fn schema<'a>(platform: &'a dyn Platform, direction: Direction, kind: &str) -> Option<&'a Value> {
+    let mut connectors = platform.connectors().iter();
+    let found = connectors.find(|known| known.direction == direction && known.kind == kind);
+    found.map(|connector| &connector.schema)
+}
+
+/// Turns `"NAME:VALUE,…"` into the object that it stands for, so that its values are recognized as secrets.
+fn expand_pairs(platform: &dyn Platform, direction: Direction, kind: &str, config: &mut Value) {
+    let (Some(schema), Some(members)) = (schema(platform, direction, kind), config.as_object_mut())
+    else {
+        return;
+    };
+    for (name, value) in members.iter_mut().filter(|(_, value)| value.is_string()) {
+        let mut expanded = value.clone();
+        hermod_sdk::coerce(&mut expanded, &schema["properties"][name]);
+        if expanded.is_object() {
+            *value = expanded;
+        }
     }
 }
 
@@ -268,6 +344,7 @@ pub(crate) fn masked(
     let mut document = document.clone();
     let kind = text(&document, "type").to_owned();
     if let Some(config) = document.get_mut("config") {
+        expand_pairs(platform, direction, &kind, config);
         for pointer in platform.secret_pointers(direction, &kind, config) {
             if let Some(value) = config.pointer_mut(&pointer)
                 && !value.is_null()

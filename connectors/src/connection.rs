@@ -7,6 +7,7 @@ pub(crate) mod encrypted;
 pub(crate) mod offload;
 pub(crate) mod proxy;
 pub(crate) mod relay;
+mod resolver;
 pub(crate) mod service;
 pub(crate) mod steps;
 pub(crate) mod tls;
@@ -14,3 +15,6 @@ pub(crate) mod watch;
 pub(crate) mod web;
 #[cfg(any(feature = "rabbitmq", feature = "redis"))]
 pub(crate) mod wire;
+
+/// The hosts with their ports, and the TLS files, that a connection string names.
+pub(crate) type ConnectionTargets = (Vec<(String, u16)>, Vec<std::path::PathBuf>);

@@ -45,6 +45,7 @@ mod push;
 mod rabbitmq;
 #[cfg(feature = "redis")]
 mod redis;
+mod resources;
 mod sql;
 mod sql_query;
 mod sqlite;
@@ -130,6 +131,7 @@ pub use redis::{
     RedisFields, RedisLoss, RedisPlace, RedisServer, RedisSinkConfig, RedisSourceConfig,
     RedisStart, RedisStreamSink, RedisStreamSource,
 };
+pub use resources::{sink_resources, source_resources};
 pub use sql::{SqlDelete, SqlHistory, SqlMapping, SqlNewColumn};
 pub use sql_query::{SqlDriver, SqlQuery, SqlQueryConfig, SqlQueryPosition};
 pub use sqlite::{SqliteOptions, SqliteTables};

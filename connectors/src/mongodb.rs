@@ -18,6 +18,7 @@ mod source;
 mod spelled;
 mod value;
 
+pub(crate) use address::connection_targets;
 pub use server::MongodbServer;
 pub use sink::{
     MongodbDocument, MongodbDocuments, MongodbIdType, MongodbOperation, MongodbSinkConfig,

@@ -11,4 +11,5 @@ mod session;
 mod sink;
 
 pub use address::MysqlTlsMode;
+pub(crate) use address::connection_targets;
 pub use sink::{MysqlOptions, MysqlTables};

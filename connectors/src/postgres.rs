@@ -18,6 +18,7 @@ pub(crate) mod reader;
 mod sink;
 
 pub use access::PostgresTlsMode;
+pub(crate) use address::connection_targets;
 pub use sink::{
     PostgresColumn, PostgresDataType, PostgresMissing, PostgresOperationMode, PostgresOptions,
     PostgresSink, PostgresSinkConfig, PostgresSslMode, PostgresTable, YugabyteOptions,

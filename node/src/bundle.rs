@@ -25,7 +25,7 @@ const FILE_BYTES_MAX: u64 = 8 << 20;
 const STANDARD_INPUT: &str = "-";
 
 /// Endings of the files that are taken for workflow documents.
-const ENDINGS: [&str; 3] = ["json", "yaml", "yml"];
+pub(crate) const ENDINGS: [&str; 3] = ["json", "yaml", "yml"];
 
 /// Line of each value by its JSON pointer; the first line is 1.
 pub(crate) type Lines = BTreeMap<String, usize>;

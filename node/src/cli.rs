@@ -296,6 +296,7 @@ fn configure_node(matches: &ArgMatches, file: Option<&Path>) -> Result<(Config, 
     let configured = settings(matches, file).and_then(|settings| {
         let configured = begin(&settings)?;
         say_ignored(&settings);
+        crate::protection::install(&configured.0, file);
         Ok(configured)
     });
     configured.map_err(|faults| logging::failure(faults.log_format, invalid(faults)))

@@ -17,6 +17,7 @@ mod lone_node;
 mod node;
 mod output;
 mod platform;
+mod protection;
 mod shell;
 mod signals;
 mod telemetry;

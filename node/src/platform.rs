@@ -1,5 +1,6 @@
 //! A node over a metadata store: store, leases, worker, API, put together and taken apart in order.
 
+mod access_policy;
 mod answerer;
 mod api_view;
 mod assignment;
@@ -163,8 +164,9 @@ async fn run(
         reads: reads::Reads::default(),
         metadata,
         log,
+        paths: Arc::default(),
     });
-    let paths = Arc::new(Paths::default());
+    let paths = core.paths.clone();
     let parts = Parts {
         view: Arc::new(view(&core, &paths, config.ready_leases_required)),
         core,
@@ -233,10 +235,12 @@ impl Parts {
         let site = self.listen(config, answerer.clone(), front).await?;
         self.keep_leases();
         let stop = self.tasks.cancelled().clone();
-        self.tasks.spawn("paths", paths.follow(core.clone(), stop));
+        self.tasks
+            .spawn("paths", paths.follow(core.registry().clone(), stop));
         let begun = async {
             self.ready(config).await?;
             levels::settle(core).await;
+            access_policy::enforce(core.registry(), &self.tasks).await;
             let claim = match &worker {
                 Some(_) => Some(Claim::take(core).await?),
                 None => None,

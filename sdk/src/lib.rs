@@ -14,6 +14,7 @@
 //! assert_eq!(message.payload.bytes().as_ref(), br#"{"total": 12.50}"#);
 //! ```
 
+pub mod access;
 mod broadcast;
 mod cause;
 mod config;

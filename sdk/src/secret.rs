@@ -1,9 +1,17 @@
 //! Credentials that do not show.
 
-use std::{borrow::Cow, fmt, path::Path};
+use std::{
+    borrow::Cow,
+    fmt,
+    fs::File,
+    io::{self, Read as _},
+    path::Path,
+};
 
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Serialize, Serializer};
+
+use crate::access::{FileAccess, check_path, check_variable};
 
 /// A credential: a literal, or a reference (`${env:NAME}`, `${file:PATH}`) that is resolved on open.
 ///
@@ -11,7 +19,35 @@ use serde::{Deserialize, Serialize, Serializer};
 /// they are no secret.
 #[derive(Clone, Deserialize, PartialEq, Eq)]
 #[serde(transparent)]
-pub struct Secret(String);
+pub struct Secret {
+    text: String,
+    /// Whether it is a setting of the node, which may refer to the node's protected files and variables.
+    #[serde(skip)]
+    is_node_setting: bool,
+}
+
+/// What a secret refers to.
+pub(crate) enum Reference<'a> {
+    Variable(&'a str),
+    File(&'a str),
+}
+
+impl<'a> Reference<'a> {
+    pub(crate) fn parse(text: &'a str) -> Option<Self> {
+        match text
+            .strip_prefix("${")?
+            .strip_suffix('}')?
+            .split_once(':')?
+        {
+            ("env", name) => Some(Self::Variable(name)),
+            ("file", path) => Some(Self::File(path)),
+            _ => None,
+        }
+    }
+}
+
+/// Largest secret file (I9).
+const FILE_BYTES_MAX: u64 = 1 << 20;
 
 /// What is shown in place of a literal secret.
 const REDACTION: &str = "[redacted]";
@@ -19,8 +55,11 @@ const REDACTION: &str = "[redacted]";
 /// A secret's reference cannot be resolved.
 #[derive(Debug, thiserror::Error)]
 pub enum SecretError {
-    /// The environment variable is not set.
-    #[error("secret refers to the environment variable `{name}`, which is not set")]
+    /// The environment variable is not set, or belongs to the node.
+    #[error(
+        "secret refers to the environment variable `{name}`, which {}",
+        if check_variable(.name).is_ok() { "is not set" } else { "is not set or is reserved for the Hermod node" }
+    )]
     MissingVariable {
         /// Name of the variable.
         name: String,
@@ -31,14 +70,26 @@ pub enum SecretError {
         /// Path of the file.
         path: String,
         /// Why.
-        source: std::io::Error,
+        source: io::Error,
     },
 }
 
 impl Secret {
     /// Makes a secret from a literal or a reference.
     pub fn new(text: impl Into<String>) -> Self {
-        Self(text.into())
+        Self {
+            text: text.into(),
+            is_node_setting: false,
+        }
+    }
+
+    /// Creates a secret from the node's own configuration. Unlike a workflow's secret, it may refer to
+    /// [protected](crate::access::ProtectedResources) files and variables.
+    pub fn node_setting(text: impl Into<String>) -> Self {
+        Self {
+            text: text.into(),
+            is_node_setting: true,
+        }
     }
 
     /// Returns the credential itself. Call it in `open`, never in validation.
@@ -46,18 +97,28 @@ impl Secret {
     /// # Errors
     /// [`SecretError`] if a reference cannot be resolved.
     pub fn resolve(&self) -> Result<String, SecretError> {
-        if let Some(name) = reference(&self.0, "env") {
-            return std::env::var(name).map_err(|_| SecretError::MissingVariable {
-                name: name.to_owned(),
-            });
+        let unreadable = |path: &str, source| SecretError::UnreadableFile {
+            path: path.to_owned(),
+            source,
+        };
+        match self.reference() {
+            Some(Reference::Variable(name)) => {
+                // I10: to a workflow, the node's own variables do not exist.
+                let is_allowed = self.is_node_setting || check_variable(name).is_ok();
+                let value = std::env::var(name).ok().filter(|_| is_allowed);
+                value.ok_or_else(|| SecretError::MissingVariable {
+                    name: name.to_owned(),
+                })
+            }
+            Some(Reference::File(path)) => {
+                if !self.is_node_setting {
+                    let checked = check_path(Path::new(path), FileAccess::Read);
+                    checked.map_err(|source| unreadable(path, source))?;
+                }
+                Self::read(Path::new(path)).map_err(|source| unreadable(path, source))
+            }
+            None => Ok(self.text.clone()),
         }
-        if let Some(path) = reference(&self.0, "file") {
-            return Self::read(Path::new(path)).map_err(|source| SecretError::UnreadableFile {
-                path: path.to_owned(),
-                source,
-            });
-        }
-        Ok(self.0.clone())
     }
 
     /// Reads a credential from a file, as an editor or a shell has written it: a byte-order mark before it and line
@@ -65,43 +126,44 @@ impl Secret {
     ///
     /// # Errors
     /// If the file cannot be read, or is not text.
-    pub fn read(path: &Path) -> std::io::Result<String> {
-        let text = crate::read_text(path)?;
+    pub fn read(path: &Path) -> io::Result<String> {
+        let mut bytes = Vec::new();
+        let mut file = File::open(path)?.take(FILE_BYTES_MAX + 1);
+        if file.read_to_end(&mut bytes)? as u64 > FILE_BYTES_MAX {
+            let message = "a secret file holds at most 1 MiB";
+            return Err(io::Error::new(io::ErrorKind::FileTooLarge, message));
+        }
+        let text = crate::decode_text(bytes)?;
         Ok(text.trim_end_matches(['\r', '\n']).to_owned())
     }
 
     /// Returns the credential if it stands here itself, so that it can be checked; `None` for a reference, which is
     /// resolved on open.
     pub fn literal(&self) -> Option<&str> {
-        (!self.is_reference()).then_some(&self.0)
+        (!self.is_reference()).then_some(&self.text)
     }
 
     /// Returns whether nothing was given.
     pub fn is_empty(&self) -> bool {
-        self.0.is_empty()
+        self.text.is_empty()
+    }
+
+    pub(crate) fn reference(&self) -> Option<Reference<'_>> {
+        Reference::parse(&self.text)
     }
 
     fn is_reference(&self) -> bool {
-        ["env", "file"]
-            .iter()
-            .any(|scheme| reference(&self.0, scheme).is_some())
+        self.reference().is_some()
     }
 
     fn shown(&self) -> &str {
         // I10: a literal never leaves through formatting or serialization.
-        if self.is_reference() || self.0.is_empty() {
-            &self.0
+        if self.is_reference() || self.text.is_empty() {
+            &self.text
         } else {
             REDACTION
         }
     }
-}
-
-fn reference<'a>(text: &'a str, scheme: &str) -> Option<&'a str> {
-    text.strip_prefix("${")?
-        .strip_suffix('}')?
-        .strip_prefix(scheme)?
-        .strip_prefix(':')
 }
 
 impl fmt::Debug for Secret {

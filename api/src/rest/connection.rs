@@ -6,13 +6,15 @@ use hermod_storage::{
     Expect, Key, Kind,
     registry::{Audit, Entity},
 };
-use serde_json::{Map, Value};
+use serde_json::{Map, Value, json};
 
 use super::{
     Shared,
     call::{Call, Reply, etag},
+    endpoints,
     failure::{invalid, invalid_at, missing, stale},
     found::found,
+    resources,
     shape::Users,
 };
 use crate::{
@@ -33,6 +35,13 @@ pub(crate) fn kind_of(direction: Direction) -> Kind {
     match direction {
         Direction::Source => Kind::Source,
         Direction::Sink => Kind::Sink,
+    }
+}
+
+fn name_of(direction: Direction) -> &'static str {
+    match direction {
+        Direction::Source => "source",
+        Direction::Sink => "sink",
     }
 }
 
@@ -58,8 +67,9 @@ pub(crate) fn add_times(document: &mut Map<String, Value>, entity: &Entity) {
 }
 
 /// Takes a source or sink over from a request: checked, secrets sealed, what is absent of them as before.
-pub(crate) fn taken(
+pub(crate) async fn taken(
     shared: &Shared,
+    call: &Call,
     direction: Direction,
     id: &str,
     mut document: Map<String, Value>,
@@ -70,7 +80,8 @@ pub(crate) fn taken(
     }
     document.insert("id".to_owned(), id.into());
     let owner = Key::new(kind_of(direction), id);
-    secret::take(&*shared.platform, direction, &owner, &mut document, before)?;
+    let (platform, given) = (&*shared.platform, document.get("config").cloned());
+    secret::take(platform, direction, &owner, &mut document, before)?;
     if let Some(schema) = schema_of(shared, direction, &document) {
         hermod_sdk::complete_new(&mut document, schema, before);
     }
@@ -78,6 +89,11 @@ pub(crate) fn taken(
     if let Some(Value::Object(config)) = document.get_mut("config") {
         config.retain(|_, value| !value.is_null());
     }
+    if let Some(before) = before {
+        let given = given.unwrap_or_default();
+        secret::refuse_redirected(platform, direction, &owner, (&given, &document), before)?;
+    }
+    resources::authorize_connection(shared, call, direction, &document, before).await?;
     let whole = Value::Object(document.clone());
     let problems = errors(shared.platform.validate_connection(direction, &whole));
     if !problems.is_empty() {
@@ -153,7 +169,7 @@ pub(crate) async fn create(
 ) -> Result<Reply, Problem> {
     let document = call.members();
     let id = new_id(&document)?;
-    let document = taken(&shared, side, &id, document, None)?;
+    let document = taken(&shared, &call, side, &id, document, None).await?;
     let audit = match side {
         Direction::Source => call.audit("source.create"),
         Direction::Sink => call.audit("sink.create"),
@@ -177,7 +193,11 @@ pub(crate) async fn update(
     let before = shared.registry.get(kind, &id).await?;
     let document = call.members();
     same_id(&document, &id)?;
-    let document = taken(&shared, side, &id, document, Some(&before.document))?;
+    let document = taken(&shared, &call, side, &id, document, Some(&before.document)).await?;
+    let list = format!("{}s", name_of(side));
+    let change = json!({ &list: [&document] });
+    let relocate = |pointer: &str| pointer.replacen(&format!("/{list}/0"), "", 1);
+    let _claim = endpoints::claim(&shared, &change, relocate).await?;
     let audit = match side {
         Direction::Source => call.audit("source.update"),
         Direction::Sink => call.audit("sink.update"),
@@ -237,7 +257,8 @@ pub(crate) async fn test(
     mut call: Call,
     side: Direction,
 ) -> Result<Reply, Problem> {
-    let open = opened(&shared, &mut call, side).await?;
+    let audit = test_audit(&call, side);
+    let open = opened(&shared, &mut call, side, audit).await?;
     Ok(Reply::json(
         &shared.platform.test_extended(side, open).await,
     ))
@@ -245,12 +266,12 @@ pub(crate) async fn test(
 
 /// Lists what a source or sink sees on its other side; it needs not be saved, as in [`test`].
 pub(crate) async fn discover(shared: Arc<Shared>, mut call: Call) -> Result<Reply, Problem> {
-    let side = match call.name("direction") {
-        "source" => Direction::Source,
-        "sink" => Direction::Sink,
+    let (side, audit) = match call.name("direction") {
+        "source" => (Direction::Source, call.audit("source.discover")),
+        "sink" => (Direction::Sink, call.audit("sink.discover")),
         _ => return Err(missing("there are only `source` and `sink`")),
     };
-    let open = opened(&shared, &mut call, side).await?;
+    let open = opened(&shared, &mut call, side, audit).await?;
     let sample = call.text("sample").map(|dataset| SampleOf {
         dataset: dataset.to_owned(),
         messages: call.number("messages", 5).clamp(1, 100) as usize,
@@ -263,8 +284,20 @@ pub(crate) async fn discover(shared: Arc<Shared>, mut call: Call) -> Result<Repl
     Ok(Reply::json(&found))
 }
 
-/// Takes a document from a request with its secrets open.
-async fn opened(shared: &Shared, call: &mut Call, side: Direction) -> Result<Value, Problem> {
+fn test_audit(call: &Call, side: Direction) -> Audit {
+    match side {
+        Direction::Source => call.audit("source.test"),
+        Direction::Sink => call.audit("sink.test"),
+    }
+}
+
+/// Takes a document from a request with its secrets open, and records the attempt in the audit log.
+async fn opened(
+    shared: &Shared,
+    call: &mut Call,
+    side: Direction,
+    audit: Audit,
+) -> Result<Value, Problem> {
     let document = call.members();
     let id = document
         .get("id")
@@ -274,7 +307,14 @@ async fn opened(shared: &Shared, call: &mut Call, side: Direction) -> Result<Val
     let owner = Key::new(kind_of(side), id.as_str());
     let before = shared.registry.find(owner.kind, &id).await?;
     let before = before.as_ref().map(|entity| &entity.document);
-    let document = taken(shared, side, &id, document, before)?;
+    let taken = taken(shared, call, side, &id, document, before).await;
+    // A refused document is left out: it may hold a secret under a misspelt key.
+    let audit = match &taken {
+        Ok(document) => audit.with("tested", secret::masked(&*shared.platform, side, document)),
+        Err(_) => audit.with("refused", true),
+    };
+    shared.registry.record(audit.draft(&owner)).await?;
+    let document = taken?;
     Ok(secret::unsealed(
         &*shared.platform,
         &owner,
@@ -290,6 +330,8 @@ pub(crate) async fn test_saved(
 ) -> Result<Reply, Problem> {
     let entity = shared.registry.get(kind_of(side), call.id()).await?;
     let owner = Key::new(kind_of(side), call.id());
+    let audit = test_audit(&call, side);
+    shared.registry.record(audit.draft(&owner)).await?;
     let open = secret::unsealed(&*shared.platform, &owner, &Value::Object(entity.document))?;
     Ok(Reply::json(
         &shared.platform.test_extended(side, open).await,

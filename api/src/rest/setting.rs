@@ -11,7 +11,9 @@ use super::{
     failure::{invalid_at, stale},
     shape::{SettingDraft, SettingView, Whole},
 };
-use crate::{clock::rfc3339_ms, mask::is_credential, problem::Problem, secret::mask_sealed};
+use crate::{
+    AccessPolicy, clock::rfc3339_ms, mask::is_credential, problem::Problem, secret::mask_sealed,
+};
 
 fn view(entity: &Entity) -> SettingView {
     let mut value = entity.document.get("value").cloned().unwrap_or(Value::Null);
@@ -117,7 +119,12 @@ pub(crate) async fn save(shared: Arc<Shared>, call: Call) -> Result<Reply, Probl
     let kept = old.as_ref().and_then(|entity| entity.document.get("value"));
     let owner = Key::new(Kind::Setting, name);
     let asked = given.value.clone();
-    let value = sealed(&shared, &owner, name, given.value, kept)?;
+    let value = if name == AccessPolicy::SETTING {
+        let policy = AccessPolicy::parse(&given.value);
+        policy.map_err(|why| invalid_at("/value", why))?.to_value()
+    } else {
+        sealed(&shared, &owner, name, given.value, kept)?
+    };
     alert::check(&shared, name, &asked).await?;
     let mut shown = value.clone();
     mask_sealed(&mut shown);
@@ -141,6 +148,13 @@ pub(crate) async fn delete(shared: Arc<Shared>, call: Call) -> Result<Reply, Pro
         return Err(super::failure::missing("there is no such setting"));
     }
     let audit = call.audit("setting.delete");
+    if name == AccessPolicy::SETTING {
+        // Without the setting Editors would be unrestricted, as on an upgraded installation.
+        let (default, registry) = (AccessPolicy::default().to_value(), &shared.registry);
+        let expect = call.expected.map_or(Expect::Any, Expect::Version);
+        let reset = registry.save_setting(name, &default, expect, &audit).await;
+        return reset.map(|_| Reply::done()).map_err(stale);
+    }
     let gone = shared
         .registry
         .delete_setting(name, call.expect(), &audit)

@@ -32,6 +32,7 @@ pub(crate) async fn trace(shared: Arc<Shared>, call: Call) -> Result<Reply, Prob
         mut workflow,
         message,
     } = call.body()?;
+    super::resources::authorize_workflow(&shared, &call, &workflow, "/workflow").await?;
     let schemas = shared.registry.schemas_of(&workflow).await?;
     if !schemas.is_empty() {
         workflow.insert("schemas".to_owned(), schemas.into());

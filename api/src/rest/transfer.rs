@@ -68,6 +68,7 @@ pub(crate) async fn import(shared: Arc<Shared>, mut call: Call) -> Result<Reply,
         Some(Value::Array(schemas)) => schemas,
         _ => Vec::new(),
     };
+    super::resources::authorize_workflow(&shared, &call, &workflow, "/workflow").await?;
     let parts = parts(&shared, &call, bundle).await?;
     let whole = json!({
         "workflow": workflow,
@@ -83,6 +84,7 @@ pub(crate) async fn import(shared: Arc<Shared>, mut call: Call) -> Result<Reply,
     if !problems.is_empty() {
         return Err(invalid(problems));
     }
+    let _claim = super::endpoints::claim(&shared, &whole, str::to_owned).await?;
     if !schemas.is_empty() {
         is_read_by_all(&shared)?;
         let audit = call.audit("schema.import");
@@ -146,7 +148,7 @@ async fn parts(
                 .as_ref()
                 .map_or(Expect::Absent, |entity| Expect::Version(entity.version));
             let kept = before.as_ref().map(|entity| &entity.document);
-            match taken(shared, side, &id, document, kept) {
+            match taken(shared, call, side, &id, document, kept).await {
                 Ok(document) => {
                     let audit = match side {
                         Direction::Source => call.audit("source.import"),

@@ -22,13 +22,15 @@ use super::{
     Shared,
     call::{Call, Reply},
     connection::{add_times, errors, new_id, same_id},
+    endpoints,
     failure::{conflict, invalid, missing, stale},
     found::found,
+    resources,
     shape::{Findings, VersionView, Whole},
 };
 use crate::{
     clock::rfc3339_ms,
-    platform::{ProblemAt, extended::WorkflowStatus},
+    platform::{EndpointClaim, ProblemAt, extended::WorkflowStatus},
     problem::Problem,
     secret::{mask_sealed, step},
 };
@@ -254,14 +256,34 @@ fn dangling(document: &Map<String, Value>, bundle: &Value) -> Vec<ProblemAt> {
     problems
 }
 
-/// Refuses a document that cannot run.
-async fn valid(shared: &Shared, document: &Map<String, Value>) -> Result<(), Problem> {
+/// Refuses a document that cannot run, or that the caller may not save. Keep the claim until the document is saved.
+async fn valid(
+    shared: &Shared,
+    call: &Call,
+    document: &Map<String, Value>,
+) -> Result<EndpointClaim, Problem> {
+    resources::authorize_workflow(shared, call, document, "").await?;
     let problems = errors(findings(shared, document).await?);
-    if problems.is_empty() {
-        Ok(())
-    } else {
-        Err(invalid(problems))
+    if !problems.is_empty() {
+        return Err(invalid(problems));
     }
+    let bundle = shared.registry.bundle_of(document).await?;
+    let relocate = |pointer: &str| endpoints::step_pointer(&bundle, pointer);
+    endpoints::claim(shared, &bundle, relocate).await
+}
+
+/// Returns [`findings`] and the endpoints that other workflows hold.
+async fn findings_and_conflicts(
+    shared: &Shared,
+    document: &Map<String, Value>,
+) -> Result<Vec<ProblemAt>, Problem> {
+    let mut problems = findings(shared, document).await?;
+    let bundle = shared.registry.bundle_of(document).await?;
+    for mut conflict in endpoints::conflicts(shared, &bundle).await {
+        conflict.pointer = endpoints::step_pointer(&bundle, &conflict.pointer);
+        problems.push(conflict);
+    }
+    Ok(problems)
 }
 
 fn draft(call: &Call, document: Map<String, Value>, expect: Expect, action: &'static str) -> Draft {
@@ -278,7 +300,7 @@ pub(crate) async fn create(shared: Arc<Shared>, mut call: Call) -> Result<Reply,
     let mut document = stripped(call.members());
     let id = new_id(&document)?;
     document.insert("id".to_owned(), id.as_str().into());
-    valid(&shared, &document).await?;
+    let _claim = valid(&shared, &call, &document).await?;
     if document.get("active") == Some(&Value::Bool(true)) {
         somebody_runs_it(&shared).await?;
     }
@@ -294,7 +316,7 @@ pub(crate) async fn update(shared: Arc<Shared>, mut call: Call) -> Result<Reply,
     let mut document = stripped(call.members());
     same_id(&document, &id)?;
     document.insert("id".to_owned(), id.as_str().into());
-    valid(&shared, &document).await?;
+    let _claim = valid(&shared, &call, &document).await?;
     let draft = draft(&call, document, call.expect(), "workflow.update");
     shared
         .registry
@@ -380,8 +402,9 @@ async fn somebody_runs_it(shared: &Shared) -> Result<(), Problem> {
 
 pub(crate) async fn start(shared: Arc<Shared>, call: Call) -> Result<Reply, Problem> {
     let id = call.id();
-    let entity = shared.registry.get(Kind::Workflow, id).await?;
-    valid(&shared, &entity.document).await?;
+    let mut document = shared.registry.get(Kind::Workflow, id).await?.document;
+    document.insert("active".to_owned(), true.into());
+    let _claim = valid(&shared, &call, &document).await?;
     somebody_runs_it(&shared).await?;
     let audit = call.audit("workflow.start");
     shared.registry.set_active(id, true, &audit).await?;
@@ -411,11 +434,17 @@ fn answer_findings(problems: Vec<ProblemAt>) -> Reply {
 
 pub(crate) async fn validate_saved(shared: Arc<Shared>, call: Call) -> Result<Reply, Problem> {
     let entity = shared.registry.get(Kind::Workflow, call.id()).await?;
-    Ok(answer_findings(findings(&shared, &entity.document).await?))
+    let problems = findings_and_conflicts(&shared, &entity.document).await?;
+    Ok(answer_findings(problems))
 }
 
 /// Checks a bundle. One that is a workflow alone is checked with the sources and sinks that are saved.
 pub(crate) async fn validate(shared: Arc<Shared>, call: Call) -> Result<Reply, Problem> {
+    // Validation resolves the keys of steps, so it comes second.
+    let violations = resources::bundle_violations(&shared, &call, &call.body).await?;
+    if !violations.is_empty() {
+        return Ok(answer_findings(violations));
+    }
     let alone = call.body.get("sources").is_none() && call.body.get("sinks").is_none();
     let Some(Value::Object(workflow)) = call.body.get("workflow").filter(|_| alone) else {
         let mut bundle = call.body;
@@ -425,9 +454,11 @@ pub(crate) async fn validate(shared: Arc<Shared>, call: Call) -> Result<Reply, P
             let schemas = shared.registry.schemas_of(workflow).await?;
             bundle["schemas"] = schemas.into();
         }
-        return Ok(answer_findings(shared.platform.validate(&bundle)));
+        let mut problems = shared.platform.validate(&bundle);
+        problems.extend(endpoints::conflicts(&shared, &bundle).await);
+        return Ok(answer_findings(problems));
     };
-    let mut problems = findings(&shared, &stripped(workflow.clone())).await?;
+    let mut problems = findings_and_conflicts(&shared, &stripped(workflow.clone())).await?;
     for problem in &mut problems {
         problem.pointer.insert_str(0, "/workflow");
     }
@@ -496,7 +527,7 @@ pub(crate) async fn version(shared: Arc<Shared>, call: Call) -> Result<Reply, Pr
 pub(crate) async fn rollback(shared: Arc<Shared>, call: Call) -> Result<Reply, Problem> {
     let (id, number) = (call.id(), call.number_named("version")?);
     let version = shared.registry.version(id, number).await?;
-    valid(&shared, &version.document).await?;
+    let _claim = valid(&shared, &call, &version.document).await?;
     let draft = Draft {
         document: version.document,
         expect: call.expect(),

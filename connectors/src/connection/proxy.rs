@@ -2,7 +2,7 @@
 
 use std::{fmt, io, sync::Arc};
 
-use hermod_sdk::{ConnectorError, ErrorKind, Problems, Secret};
+use hermod_sdk::{ConnectorError, ErrorKind, Problems, Secret, access::resolve_host};
 use http::Uri;
 use hyper_util::{
     client::{
@@ -123,7 +123,7 @@ impl fmt::Debug for Proxy {
 /// Connects to a server, through the proxy that stands before it.
 pub(crate) async fn dial(proxy: Option<&Proxy>, host: &str, port: u16) -> io::Result<TcpStream> {
     let Some(proxy) = proxy else {
-        return TcpStream::connect((host, port)).await;
+        return TcpStream::connect(&*resolve_host(host, port).await?).await;
     };
     let place = if host.contains(':') {
         format!("[{host}]:{port}")
@@ -135,7 +135,7 @@ pub(crate) async fn dial(proxy: Option<&Proxy>, host: &str, port: u16) -> io::Re
         .parse()
         .map_err(io::Error::other)?;
     let Some(found) = proxy.0.intercept(&address) else {
-        return TcpStream::connect((host, port)).await;
+        return TcpStream::connect(&*resolve_host(host, port).await?).await;
     };
     let shown = found
         .uri()

@@ -5,7 +5,10 @@ use std::{
     sync::Arc,
 };
 
-use hermod_sdk::{ConnectorError, ErrorKind};
+use hermod_sdk::{
+    ConnectorError, ErrorKind,
+    access::{FileAccess, check_path},
+};
 use rustls::{
     CertificateError, ClientConfig, DigitallySignedStruct, Error, RootCertStore, SignatureScheme,
     SupportedProtocolVersion,
@@ -131,7 +134,8 @@ fn certificates(path: &Path, what: &str) -> Result<Vec<CertificateDer<'static>>,
 
 /// Reads a PEM file. What an editor put before its first line, a byte-order mark, is no part of it.
 fn pem(path: &Path, what: &str) -> Result<Vec<u8>, ConnectorError> {
-    let bytes = std::fs::read(path).map_err(|error| unreadable(path, what, error))?;
+    let bytes = check_path(path, FileAccess::Read).and_then(|()| std::fs::read(path));
+    let bytes = bytes.map_err(|error| unreadable(path, what, error))?;
     Ok(match bytes.strip_prefix(b"\xef\xbb\xbf") {
         Some(rest) => rest.to_vec(),
         None => bytes,

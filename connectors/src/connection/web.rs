@@ -11,7 +11,7 @@ use reqwest::{
 use rustls::ClientConfig;
 use url::Url;
 
-use super::{coding::unpack, proxy::Proxy};
+use super::{coding::unpack, proxy::Proxy, resolver::PolicyResolver};
 
 /// Shorter header values are no credentials, and blotting them out would blot out words.
 const CREDENTIAL_BYTES_MIN: usize = 6;
@@ -93,6 +93,7 @@ impl Way {
             .connect_timeout(self.connect_timeout)
             .redirect(reqwest::redirect::Policy::none())
             .no_proxy()
+            .dns_resolver(PolicyResolver)
             .tls_backend_preconfigured(self.tls);
         if let Some(timeout) = self.timeout {
             builder = builder.timeout(timeout);

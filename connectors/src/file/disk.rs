@@ -6,7 +6,10 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use hermod_sdk::{ConnectorError, ErrorKind};
+use hermod_sdk::{
+    ConnectorError, ErrorKind,
+    access::{FileAccess, check_path},
+};
 
 /// Makes an error out of what the system says about a path.
 pub(crate) fn error(action: &str, path: &Path, source: io::Error) -> ConnectorError {
@@ -15,6 +18,17 @@ pub(crate) fn error(action: &str, path: &Path, source: io::Error) -> ConnectorEr
         _ => ErrorKind::Unavailable,
     };
     ConnectorError::new(kind, format!("cannot {action} `{}`", path.display())).with_source(source)
+}
+
+/// Refuses the node's own files (I10).
+pub(crate) fn check_access(path: &Path, access: FileAccess) -> Result<(), ConnectorError> {
+    check_path(path, access).map_err(|source| error("use", path, source))
+}
+
+/// Opens a file for reading, unless it is one of the node's own (I10).
+pub(crate) fn open(path: &Path) -> io::Result<File> {
+    check_path(path, FileAccess::Read)?;
+    File::open(path)
 }
 
 /// Returns the directory that holds `path`.
@@ -40,6 +54,7 @@ pub(crate) fn create_directories(path: &Path) -> Result<(), ConnectorError> {
         .map(Path::to_path_buf)
         .collect();
     for path in missing.iter().rev() {
+        check_access(path, FileAccess::Write)?;
         match fs::create_dir(path) {
             Err(source) if source.kind() != io::ErrorKind::AlreadyExists => {
                 return Err(error("make the directory", path, source));

@@ -107,6 +107,13 @@ impl Access<'_> {
     }
 
     fn security(&self) -> Result<AuthConfig, ConnectorError> {
+        if let Some(tls) = self.tls {
+            // The client library opens these itself.
+            let files = [&tls.ca_file, &tls.certificate_file, &tls.key_file];
+            for path in files.into_iter().flatten() {
+                crate::file::disk::check_access(path, hermod_sdk::access::FileAccess::Read)?;
+            }
+        }
         let tls = self.tls.map(|settings| {
             let tls = match &settings.ca_file {
                 Some(path) => TlsConfig::new().with_ca_cert(path.to_string_lossy()),

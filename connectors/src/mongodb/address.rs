@@ -165,6 +165,17 @@ impl Address {
     }
 }
 
+/// Returns the servers and TLS file of a connection string; `None` if it is malformed. `port` is the default port.
+pub(crate) fn connection_targets(
+    text: &str,
+    port: Option<u16>,
+) -> Option<crate::connection::ConnectionTargets> {
+    let address = Address::parse(text).ok()?;
+    let hosts = address.hosts(port).into_iter();
+    let hosts = hosts.map(|host| (host.name, host.port)).collect();
+    Some((hosts, address.authorities.into_iter().collect()))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

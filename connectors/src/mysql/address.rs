@@ -127,6 +127,17 @@ pub(super) fn read_url(text: &str) -> Result<Url, String> {
     Ok(url)
 }
 
+/// Returns the server and TLS file of a connection string; `None` if it is malformed. `port` overrides its port.
+pub(crate) fn connection_targets(
+    text: &str,
+    port: Option<u16>,
+) -> Option<crate::connection::ConnectionTargets> {
+    let parts = Parts::default().with_url(&read_url(text).ok()?);
+    let port = port.or(parts.port).unwrap_or(PORT);
+    let server = (parts.host.unwrap_or_default(), port);
+    Some((vec![server], parts.authorities.into_iter().collect()))
+}
+
 impl Parts {
     /// What stands in a key of its own counts more.
     fn with_url(self, url: &Url) -> Self {

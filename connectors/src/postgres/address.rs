@@ -127,6 +127,21 @@ impl Address {
     }
 }
 
+/// Returns the servers and TLS files of a connection string; `None` if it is malformed.
+pub(crate) fn connection_targets(text: &str) -> Option<connection::ConnectionTargets> {
+    let settings = Settings::of(&super::conninfo::read(text).ok()?).ok()?;
+    let mut hosts = Vec::new();
+    for server in servers(&settings).ok()? {
+        if server.address.is_none() || server.is_local() {
+            hosts.push((server.host, server.port));
+        }
+        hosts.extend(server.address.map(|ip| (ip.to_string(), server.port)));
+    }
+    let tls = settings.tls;
+    let files = [tls.authorities, tls.certificate, tls.key];
+    Some((hosts, files.into_iter().flatten().collect()))
+}
+
 /// Pairs hosts, their addresses and their ports, as libpq does.
 fn servers(settings: &Settings) -> Result<Vec<Server>, String> {
     let (hosts, addresses, ports) = (&settings.hosts, &settings.addresses, &settings.ports);

@@ -12,7 +12,7 @@ use std::{
     sync::{Mutex, PoisonError},
 };
 
-use hermod_sdk::{ConnectorError, ErrorKind};
+use hermod_sdk::{ConnectorError, ErrorKind, access::FileAccess};
 use rustix::fs::Access;
 
 /// File systems that are on another machine, or on the host of this one.
@@ -29,8 +29,18 @@ const REMOTE: &[(u64, &str)] = &[
     (0x6573_5546, "FUSE"),
 ];
 
+/// Refuses the node's own files (I10), and names that SQLite would take for the URI of another file.
+pub(super) fn check_access(path: &Path, access: FileAccess) -> Result<(), ConnectorError> {
+    if path.as_os_str().as_encoded_bytes().starts_with(b"file:") {
+        let message = "SQLite URIs (`file:…`) are not supported";
+        return Err(ConnectorError::new(ErrorKind::Auth, message).with_mend("use a plain path"));
+    }
+    crate::file::disk::check_access(path, access)
+}
+
 /// Says why a file cannot be opened or made, as far as that is known before SQLite tries.
 pub(super) fn look(path: &Path, creates: bool) -> Result<(), ConnectorError> {
+    check_access(path, FileAccess::Write)?;
     let refused = |message: String, mend: &str| {
         Err(ConnectorError::new(ErrorKind::Auth, message).with_mend(mend))
     };

@@ -45,21 +45,38 @@ pub(crate) struct SqliteReader {
     columns: Vec<Column>,
 }
 
-/// Reads `sqlite:/path`, `sqlite:///path` and `sqlite://folder/file`.
 fn path(config: &SqlQueryConfig) -> Result<PathBuf, ConnectorError> {
     if let Some(path) = &config.path {
         return Ok(path.clone());
     }
     let text = config.connection_string.as_ref();
     let text = text.map(hermod_sdk::Secret::resolve).transpose()?;
-    let text = text.unwrap_or_default();
-    let path = text.trim().strip_prefix("sqlite:").unwrap_or(&text);
+    Ok(path_in(&text.unwrap_or_default()))
+}
+
+/// Parses `sqlite:/path`, `sqlite:///path` and `sqlite://folder/file`.
+pub(crate) fn path_in(connection_string: &str) -> PathBuf {
+    let path = connection_string.trim().strip_prefix("sqlite:");
+    let path = path.unwrap_or(connection_string);
     let path = path.strip_prefix("//").unwrap_or(path);
     let path = path.split_once('?').map_or(path, |(path, _)| path);
-    Ok(percent_encoding::percent_decode_str(path)
-        .decode_utf8_lossy()
-        .into_owned()
-        .into())
+    let path = percent_encoding::percent_decode_str(path).decode_utf8_lossy();
+    path.into_owned().into()
+}
+
+/// Refuses SQL with a further statement that would open another file (I10). The driver runs every statement of a text.
+fn confined(sql: String) -> Result<AssertSqlSafe<String>, ConnectorError> {
+    let further = sql.split_once(';').map_or("", |(_, rest)| rest);
+    let mut words = further.split(|c: char| !c.is_ascii_alphanumeric() && c != '_');
+    let opens_files = |word: &str| {
+        let keywords = ["ATTACH", "VACUUM", "PRAGMA"];
+        keywords.iter().any(|key| word.eq_ignore_ascii_case(key))
+    };
+    if words.any(opens_files) {
+        let message = "the query must not contain an ATTACH, VACUUM or PRAGMA statement";
+        return Err(ConnectorError::new(ErrorKind::Auth, message).with_mend("use a single SELECT"));
+    }
+    Ok(AssertSqlSafe(sql))
 }
 
 /// Returns what tells a file from others, whatever their names; 0 if it is gone.
@@ -70,6 +87,7 @@ async fn number(path: &Path) -> u64 {
 
 /// Says why a file cannot be read, as far as that is known before SQLite tries.
 fn look(path: &Path) -> Result<(), ConnectorError> {
+    file::check_access(path, hermod_sdk::access::FileAccess::Read)?;
     let shown = path.display();
     let (message, mend) = match file::allows(path, Access::READ_OK) {
         Ok(()) if path.is_dir() => (format!("`{shown}` is a folder"), "name a file in it"),
@@ -154,7 +172,7 @@ impl SqliteReader {
     }
 
     async fn rows(&mut self, sql: String) -> Result<Vec<SqliteRow>, ConnectorError> {
-        let query = sqlx::query(AssertSqlSafe(sql));
+        let query = sqlx::query(confined(sql)?);
         query.fetch_all(&mut self.connection).await.map_err(refused)
     }
 
@@ -333,7 +351,7 @@ impl Reader for SqliteReader {
 
     async fn read(&mut self, select: &Select, rows: &mut Rows) -> Result<(), ConnectorError> {
         self.refuse_another().await?;
-        let query = sqlx::query(AssertSqlSafe(select.sql.clone()));
+        let query = sqlx::query(confined(select.sql.clone())?);
         let mut values = select.values.iter().enumerate();
         let bind = |query, (at, value): (usize, &Mark)| {
             bound(query, value).ok_or_else(|| value.damaged(&format!("?{}", at + 1)))

@@ -48,7 +48,7 @@ pub(super) fn optional_text(text: &str) -> Result<Option<String>, String> {
 
 #[expect(clippy::unnecessary_wraps, reason = "all parsers have one shape")]
 pub(super) fn optional_secret(text: &str) -> Result<Option<Secret>, String> {
-    Ok((!text.is_empty()).then(|| Secret::new(text)))
+    Ok((!text.is_empty()).then(|| Secret::node_setting(text)))
 }
 
 pub(super) fn optional_number(text: &str) -> Result<Option<u64>, String> {

@@ -1,6 +1,10 @@
 //! The node as its API sees it.
 
-use std::{sync::Arc, time::Duration};
+use std::{
+    path::{Path, PathBuf},
+    sync::Arc,
+    time::Duration,
+};
 
 use async_trait::async_trait;
 use base64::{Engine as _, engine::general_purpose::STANDARD as BASE64};
@@ -9,14 +13,14 @@ use hermod_api::{
     Forwarded, ForwardedAnswer, LogRing, Platform, answer_anywhere,
     platform::{
         Backlog, Changed, Cluster, Connector, CourseQuery, Database, DeadLetter, DeadLetterPage,
-        DeadLetterQuery, Direction, Discovery, Error, ErrorKind, EventQuery, History, Job, JobMore,
-        KeptPage, LetterGroups, MessageQuery, NodeInfo, Probe, ProblemAt, SampleOf, Selection,
-        SendAgain, SentAgain, SinkOrder, TapQuery, Tapped, Timeline, Trace, WorkflowStatus,
-        extended,
+        DeadLetterQuery, Direction, Discovery, EndpointClaim, Error, ErrorKind, EventQuery,
+        History, Job, JobMore, KeptPage, LetterGroups, MessageQuery, NodeInfo, Probe, ProblemAt,
+        SampleOf, Selection, SendAgain, SentAgain, SinkOrder, TapQuery, Tapped, Timeline, Trace,
+        WorkflowStatus, extended,
     },
 };
-use hermod_sdk::{Message, SourceCommand};
-use hermod_storage::{EntryDraft, Key, Raft};
+use hermod_sdk::{Message, SourceCommand, access::ResourceUse};
+use hermod_storage::{EntryDraft, Key, Kind, Raft};
 use serde_json::{Value, json};
 
 use super::{
@@ -44,6 +48,7 @@ pub(super) struct ApiView {
     pub(super) server: Arc<ServerView>,
     pub(super) database: Database,
     pub(super) logs: LogRing,
+    pub(super) data_dir: PathBuf,
 }
 
 impl ApiView {
@@ -144,15 +149,39 @@ impl Platform for ApiView {
     }
 
     fn validate(&self, bundle: &Value) -> Vec<ProblemAt> {
-        let mut found = catalog::validate(bundle);
+        // Encrypted values are validated too: what can be saved can run.
+        let decrypted = self.core.unsealed_bundle(bundle.clone());
+        let mut found = catalog::validate(decrypted.as_ref().unwrap_or(bundle));
         found.extend(self.core.reads.refuse(bundle));
         found
     }
 
     fn validate_connection(&self, direction: Direction, document: &Value) -> Vec<ProblemAt> {
-        let mut found = catalog::validate_connection(direction, document);
+        let kind = match direction {
+            Direction::Source => Kind::Source,
+            Direction::Sink => Kind::Sink,
+        };
+        let owner = Key::new(kind, document["id"].as_str().unwrap_or_default());
+        let decrypted = self.core.unsealed(&owner, document.clone());
+        let decrypted = decrypted.as_ref().unwrap_or(document);
+        let mut found = catalog::validate_connection(direction, decrypted);
         found.extend(self.core.reads.refuse_connection(direction, document));
         found
+    }
+
+    fn resources(&self, direction: Direction, document: &Value) -> Vec<ResourceUse> {
+        match direction {
+            Direction::Source => hermod_connectors::source_resources(document),
+            Direction::Sink => hermod_connectors::sink_resources(document),
+        }
+    }
+
+    fn data_dir(&self) -> Option<&Path> {
+        Some(&self.data_dir)
+    }
+
+    async fn claim_endpoints(&self, bundle: &Value) -> Result<EndpointClaim, Vec<ProblemAt>> {
+        self.core.paths.claim(self.core.registry(), bundle).await
     }
 
     fn schemas_unread(&self) -> Option<String> {

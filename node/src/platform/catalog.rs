@@ -249,17 +249,12 @@ pub(super) fn configure(
 pub(super) fn push_path(source: &Map<String, Value>) -> Option<(PushProtocol, String)> {
     let kind = source.get("type")?.as_str()?;
     let entry = SOURCES.iter().find(|entry| entry.spec.kind == kind)?;
-    entry.push?;
-    let mut config = source.get("config").cloned().unwrap_or_default();
-    // It is opened, so a reference would be looked up.
-    stand_in(&mut config, "placeholder-of-a-secret");
-    // One that is not valid is reachable nowhere; its workflow says what is wrong when it is started.
-    match entry.configure(&config).ok()? {
-        SourceOpener::Push { protocol, open, .. } => {
-            Some((protocol, open().ok()?.path().to_owned()))
-        }
-        SourceOpener::Pull(_) => None,
-    }
+    // The source is not opened: its path is reserved even if its secret is missing or another key is invalid.
+    let protocol = entry.push?;
+    let path = source.get("config").and_then(|config| config.get("path"));
+    let default = &schema(Direction::Source, kind)?["properties"]["path"]["default"];
+    let path = path.unwrap_or(default).as_str()?;
+    Some((protocol, protocol.clean_path(path).to_owned()))
 }
 
 /// Returns the stream that a sink offers to readers, if it does.
@@ -283,11 +278,6 @@ pub(super) fn complete_new(
 
 /// Puts a reference in the place of every secret that is sealed or not shown.
 pub(super) fn fill_in(value: &mut Value) {
-    stand_in(value, PLACEHOLDER);
-}
-
-/// Puts a text in the place of every secret that is sealed or not shown.
-fn stand_in(value: &mut Value, text: &str) {
     match value {
         Value::Object(members) => {
             let hidden = members.len() == 1
@@ -295,14 +285,14 @@ fn stand_in(value: &mut Value, text: &str) {
                     .keys()
                     .all(|name| name == "$sealed" || name == "$secret");
             if hidden {
-                *value = text.into();
+                *value = PLACEHOLDER.into();
                 return;
             }
             for member in members.values_mut() {
-                stand_in(member, text);
+                fill_in(member);
             }
         }
-        Value::Array(items) => items.iter_mut().for_each(|item| stand_in(item, text)),
+        Value::Array(items) => items.iter_mut().for_each(fill_in),
         Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => {}
     }
 }

@@ -16,6 +16,7 @@ use super::{
     catalog, history,
     leases::Leases,
     metadata::Metadata,
+    paths::Paths,
     reads::{CONNECTORS, Reads},
 };
 use crate::dead_letters::{self, Disk};
@@ -45,6 +46,7 @@ pub(super) struct Core {
     pub(super) ttl: Duration,
     pub(super) drain_timeout: Duration,
     pub(super) tasks: Tasks,
+    pub(super) paths: Arc<Paths>,
 }
 
 /// What a node is.

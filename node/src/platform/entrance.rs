@@ -40,6 +40,7 @@ pub(super) fn api(
             conn: metadata::shown(config),
         },
         logs: front.logs,
+        data_dir: config.data_dir.clone(),
     };
     let options = ApiOptions {
         allow_origins: config.cors_allow_origins.clone(),

@@ -42,7 +42,11 @@ impl Listener {
     /// Answers a reader of a stream that no sink of this node offers at the moment.
     pub(super) async fn listen(&self, ask: Listen) -> Heard {
         let endpoint = Endpoint::Stream(ask.stream.clone());
-        match self.paths.whereabouts(&self.core, &endpoint).await {
+        match self
+            .paths
+            .whereabouts(self.core.registry(), &endpoint)
+            .await
+        {
             Whereabouts::Elsewhere => {}
             Whereabouts::Nowhere if self.paths.is_stopped(&endpoint) => return Heard::Stopped,
             Whereabouts::Nowhere => return Heard::Nowhere,

@@ -1,22 +1,32 @@
 //! Which workflows are reached from outside, and under what: the paths that are pushed to, and the streams that are read.
 
+mod claims;
+mod index;
+
 use std::{
     collections::{BTreeSet, HashMap, HashSet},
-    fmt,
-    sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock},
+    sync::{Arc, PoisonError, RwLock},
     time::Duration,
 };
 
-use hermod_api::Whereabouts;
-use hermod_sdk::PushProtocol;
-use hermod_storage::{
-    Event, Key, Kind, Read, Revision,
-    registry::{self, Entity, References},
+use hermod_api::{
+    Whereabouts,
+    platform::{EndpointClaim, ProblemAt},
 };
-use tokio::time::{Instant, sleep_until, timeout};
+use hermod_storage::{
+    Event, Key, Kind, Read,
+    registry::{self, Registry},
+};
+use serde_json::Value;
+use tokio::{
+    sync::Mutex,
+    time::{Instant, sleep_until, timeout},
+};
 use tokio_util::sync::CancellationToken;
 
-use super::{catalog, core::Core};
+use claims::Proposal;
+pub(super) use index::Endpoint;
+use index::EndpointIndex;
 
 /// Before what has changed is read: several changes come together.
 const GATHER: Duration = Duration::from_millis(20);
@@ -30,24 +40,6 @@ const CATCH_UP_EVERY: Duration = Duration::from_millis(100);
 /// How long that may take.
 const CATCH_UP_WITHIN: Duration = Duration::from_secs(2);
 
-/// Under what a workflow is reached. One workflow has it at a time.
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub(super) enum Endpoint {
-    /// The path of a source that is pushed to.
-    Path(PushProtocol, String),
-    /// The stream of a sink that is read.
-    Stream(String),
-}
-
-impl fmt::Display for Endpoint {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Path(_, path) => write!(f, "path `{path}`"),
-            Self::Stream(name) => write!(f, "stream `{name}`"),
-        }
-    }
-}
-
 /// By endpoint.
 #[derive(Default)]
 struct Known {
@@ -60,7 +52,7 @@ struct Known {
 }
 
 impl Known {
-    /// The first workflow by id has an endpoint.
+    /// Releases before the check at publish could store two claims; the first workflow by id has the endpoint then.
     fn settle(&mut self) {
         let Self {
             active,
@@ -80,23 +72,15 @@ impl Known {
     }
 }
 
-/// What is read of a source or sink.
-#[derive(Clone)]
-struct Part {
-    revision: Revision,
-    endpoint: Option<Endpoint>,
-    /// The sinks that a sink writes through.
-    members: BTreeSet<Key>,
-}
-
 /// Which workflows are reached from outside, and where.
 #[derive(Default)]
 pub(crate) struct Paths {
     known: RwLock<Known>,
-    /// To find an endpoint a configuration is checked, so that is done once per revision.
-    parts: Mutex<HashMap<Key, Part>>,
+    index: Mutex<EndpointIndex>,
+    /// Held from the check of a claim until it is saved.
+    claiming: Arc<Mutex<()>>,
     /// When reading it anew has begun that was asked for.
-    caught_up: tokio::sync::Mutex<Option<Instant>>,
+    caught_up: Mutex<Option<Instant>>,
 }
 
 impl Paths {
@@ -120,79 +104,74 @@ impl Paths {
 
     /// Says whether a workflow has the endpoint. A node that knows of none asks again where everything is known: somebody
     /// may just have made it elsewhere, or this node has just started.
-    pub(super) async fn whereabouts(&self, core: &Core, endpoint: &Endpoint) -> Whereabouts {
+    pub(super) async fn whereabouts(
+        &self,
+        registry: &Registry,
+        endpoint: &Endpoint,
+    ) -> Whereabouts {
         let known = || self.workflow(endpoint).is_some();
         if known() {
             return Whereabouts::Elsewhere;
         }
-        match timeout(CATCH_UP_WITHIN, self.catch_up(core)).await {
+        match timeout(CATCH_UP_WITHIN, self.catch_up(registry)).await {
             Ok(Ok(())) if known() => Whereabouts::Elsewhere,
             Ok(Ok(())) => Whereabouts::Nowhere,
             Ok(Err(_)) | Err(_) => Whereabouts::Unknown,
         }
     }
 
-    /// Reads it anew.
-    async fn read(&self, core: &Core) -> Result<(), registry::Error> {
-        let registry = core.registry();
-        let before = self.parts().clone();
-        let mut parts = HashMap::new();
-        for kind in [Kind::Source, Kind::Sink] {
-            for object in registry.all(kind).await? {
-                let known = before.get(&object.key);
-                let known = known.filter(|known| known.revision == object.version);
-                let part = if let Some(known) = known {
-                    known.clone()
-                } else {
-                    // A thread that reads many sources in a row would keep the store waiting.
-                    tokio::task::yield_now().await;
-                    let document = Entity::read(&object)?.document;
-                    Part {
-                        revision: object.version,
-                        endpoint: match kind {
-                            Kind::Sink => catalog::stream(&document).map(Endpoint::Stream),
-                            _ => catalog::push_path(&document)
-                                .map(|(protocol, path)| Endpoint::Path(protocol, path)),
-                        },
-                        members: match kind {
-                            Kind::Sink => registry::members_of(&document),
-                            _ => BTreeSet::new(),
-                        },
-                    }
-                };
-                parts.insert(object.key, part);
-            }
+    /// Checks that saving a bundle gives no workflow an endpoint that another one holds, and keeps further claims on this node
+    /// waiting until the result is dropped.
+    pub(super) async fn claim(
+        &self,
+        registry: &Registry,
+        bundle: &Value,
+    ) -> Result<EndpointClaim, Vec<ProblemAt>> {
+        let proposal = Proposal::of(bundle);
+        if !proposal.may_have_endpoints() {
+            return Ok(None);
         }
+        let claim = self.claiming.clone().lock_owned().await;
+        // Without a quorum the save fails too, and a validation can go by what is known here.
+        if !matches!(
+            timeout(CATCH_UP_WITHIN, wait_for_latest(registry)).await,
+            Ok(Ok(()))
+        ) {
+            tracing::debug!("endpoints are checked against this node's copy of the store");
+        }
+        if let Err(error) = self.read(registry).await {
+            tracing::warn!(%error, "where workflows are reached cannot be read");
+        }
+        let conflicts = proposal.conflicts(&*self.index.lock().await);
+        if conflicts.is_empty() {
+            Ok(Some(claim))
+        } else {
+            Err(conflicts)
+        }
+    }
+
+    /// Reads it anew.
+    async fn read(&self, registry: &Registry) -> Result<(), registry::Error> {
+        let mut index = self.index.lock().await;
+        index.refresh(registry).await?;
         let mut known = Known::default();
-        for object in registry.all(Kind::Workflow).await? {
-            let entity = Entity::read(&object)?;
-            let keys = References::of(&entity.document).keys().into_iter();
-            let mut keys: BTreeSet<_> = keys.collect();
-            let members = keys.iter().filter_map(|key| parts.get(key));
-            let members: Vec<_> = members.flat_map(|part| part.members.clone()).collect();
-            keys.extend(members);
-            let found = keys.iter().filter_map(|key| parts.get(key));
-            for endpoint in found.filter_map(|part| part.endpoint.clone()) {
-                if entity.is("active") {
-                    let ids = known.active.entry(endpoint).or_default();
-                    ids.insert(entity.id.to_string());
+        for (id, workflow) in &index.workflows {
+            for (_, endpoint) in workflow.endpoints(|key| index.part(key)) {
+                if workflow.is_active {
+                    let ids = known.active.entry(endpoint.clone()).or_default();
+                    ids.insert(id.clone());
                 } else {
-                    known.stopped.insert(endpoint);
+                    known.stopped.insert(endpoint.clone());
                 }
             }
         }
         known.settle();
         *self.known.write().unwrap_or_else(PoisonError::into_inner) = known;
-        *self.parts() = parts;
         Ok(())
     }
 
-    fn parts(&self) -> MutexGuard<'_, HashMap<Key, Part>> {
-        self.parts.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Reads it as it is at the time of the call or later. Whoever asks meanwhile waits for the next turn.
-    async fn catch_up(&self, core: &Core) -> Result<(), registry::Error> {
+    async fn catch_up(&self, registry: &Registry) -> Result<(), registry::Error> {
         let asked = Instant::now();
         let mut begun = self.caught_up.lock().await;
         if begun.is_some_and(|begun| begun >= asked) {
@@ -203,18 +182,17 @@ impl Paths {
             sleep_until(begun + CATCH_UP_EVERY).await;
         }
         let now = Instant::now();
-        let any = Key::new(Kind::Setting, "");
-        core.store().get(&any, Read::Latest).await?;
-        self.read(core).await?;
+        wait_for_latest(registry).await?;
+        self.read(registry).await?;
         *begun = Some(now);
         Ok(())
     }
 
     /// Keeps in step with the store until `stop`.
-    pub(super) async fn follow(self: Arc<Self>, core: Arc<Core>, stop: CancellationToken) {
-        let mut watch = core.store().watch();
+    pub(super) async fn follow(self: Arc<Self>, registry: Registry, stop: CancellationToken) {
+        let mut watch = registry.store().watch();
         loop {
-            if let Err(error) = self.read(&core).await {
+            if let Err(error) = self.read(&registry).await {
                 tracing::warn!(%error, "where workflows are reached cannot be read");
             }
             loop {
@@ -237,4 +215,11 @@ impl Paths {
             }
         }
     }
+}
+
+/// Waits until this node's copy of the store has everything that is committed.
+async fn wait_for_latest(registry: &Registry) -> Result<(), registry::Error> {
+    let any = Key::new(Kind::Setting, "");
+    registry.store().get(&any, Read::Latest).await?;
+    Ok(())
 }

@@ -10,16 +10,16 @@ mod history;
 mod record;
 
 use std::{
-    collections::{BTreeMap, BTreeSet},
+    collections::{BTreeMap, BTreeSet, VecDeque},
     time::Duration,
 };
 
-use hermod_api::{Code, SchemaError, bring_schemas};
+use hermod_api::{Code, SchemaError, bring_schemas, platform::EndpointClaim};
 use hermod_storage::{
     Expect, Key, Kind, StoreErrorKind, StoreKey,
     registry::{self, Audit, CHANGE, Draft, Part, References, members_of},
 };
-use serde_json::{Map, Value};
+use serde_json::{Map, Value, json};
 
 use super::{core::Core, directory::Directory};
 use crate::failure::Failure;
@@ -49,6 +49,8 @@ enum Error {
     NoKey,
     #[error("{0}")]
     NotReadByAll(String),
+    #[error("{0}")]
+    EndpointTaken(String),
 }
 
 impl From<SchemaError> for Error {
@@ -94,7 +96,10 @@ pub(super) async fn provision(core: &Core, directory: &Directory) -> Result<Vec<
 async fn bring(core: &Core, directory: &Directory) -> Result<Vec<String>, Error> {
     let listed = history::listed(core.registry()).await?;
     let mut ids = Vec::new();
-    for (file, valid) in &directory.documents {
+    // A document may claim a path that a later one gives up, so a refused one is tried once more at the end.
+    let mut queue: VecDeque<_> = directory.documents.iter().map(|one| (one, true)).collect();
+    while let Some((document, may_retry)) = queue.pop_front() {
+        let (file, valid) = document;
         let id = valid.checked.plan.id.to_string();
         let arrival = Arrival {
             core,
@@ -106,6 +111,10 @@ async fn bring(core: &Core, directory: &Directory) -> Result<Vec<String>, Error>
         };
         match arrival.settle().await {
             Ok(()) => {}
+            Err(Error::EndpointTaken(_)) if may_retry => {
+                queue.push_back((document, false));
+                continue;
+            }
             Err(Error::NotReadByAll(problems)) => {
                 tracing::error!(
                     code = Code::Document.text(),
@@ -220,6 +229,25 @@ impl Arrival<'_> {
         Err(Error::NotReadByAll(lines.collect::<Vec<_>>().join("; ")))
     }
 
+    async fn claim_endpoints(&self, changes: &Changes) -> Result<EndpointClaim, Error> {
+        let parts = |kind: Kind| -> Vec<Value> {
+            let parts = changes.parts.iter().filter(|part| part.key.kind == kind);
+            let with_id = |part: &Part| {
+                let mut document = Value::Object(part.document.clone());
+                document["id"] = (*part.key.id).into();
+                document
+            };
+            parts.map(with_id).collect()
+        };
+        let mut bundle = json!({"workflow": changes.workflow, "sources": parts(Kind::Source), "sinks": parts(Kind::Sink)});
+        bundle["workflow"]["id"] = self.id.into();
+        let claim = self.core.paths.claim(self.core.registry(), &bundle).await;
+        claim.map_err(|conflicts| {
+            let messages: Vec<_> = conflicts.into_iter().map(|one| one.message).collect();
+            Error::EndpointTaken(messages.join("; "))
+        })
+    }
+
     async fn attempt(&self) -> Result<(), Error> {
         let registry = self.core.registry();
         let (mut record, expect) = Record::read(registry, self.id).await?;
@@ -257,6 +285,7 @@ impl Arrival<'_> {
             return self.tell_left(&record).await;
         }
         let mut changes = changes;
+        let _claim = self.claim_endpoints(&changes).await?;
         if let Some(Value::Array(schemas)) = self.bundle.get("schemas") {
             let audit = Audit::of_node("schema.provision").with("file", self.file.as_str());
             bring_schemas(registry, &mut changes.workflow, schemas, &audit).await?;

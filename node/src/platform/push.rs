@@ -48,7 +48,9 @@ impl Forwarder {
     /// Says whether a workflow has the path.
     pub(crate) async fn whereabouts(&self, protocol: PushProtocol, path: &str) -> Whereabouts {
         let endpoint = Endpoint::Path(protocol, path.to_owned());
-        self.paths.whereabouts(&self.core, &endpoint).await
+        self.paths
+            .whereabouts(self.core.registry(), &endpoint)
+            .await
     }
 
     /// Returns whether the path belongs to a workflow that is stopped, as far as is known here.

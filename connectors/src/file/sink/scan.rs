@@ -46,7 +46,7 @@ impl Files {
                 let Some(path) = self.next.pop_front() else {
                     break;
                 };
-                match File::open(&path) {
+                match disk::open(&path) {
                     Ok(file) => self.open = Some((path, BufReader::new(file))),
                     // It was deleted meanwhile, or nothing was written yet.
                     Err(error) if error.kind() == io::ErrorKind::NotFound => {}

@@ -9,7 +9,7 @@ use std::{
 };
 
 use hermod_formats::records::csv::Scanner;
-use hermod_sdk::{ConnectorError, ErrorKind};
+use hermod_sdk::{ConnectorError, ErrorKind, access::FileAccess};
 use rustix::fs::{FlockOperation, flock};
 
 use super::{
@@ -100,6 +100,7 @@ impl Target {
 
     /// Checks that the file could be appended to, without making or changing it.
     pub(super) fn probe(&self) -> Result<(), ConnectorError> {
+        disk::check_access(&self.path, FileAccess::Write)?;
         match OpenOptions::new().append(true).open(&self.path) {
             Ok(file) => Held::regular(&file, &self.path).map(drop),
             Err(source) if source.kind() == io::ErrorKind::NotFound => self.probe_directory(),
@@ -250,6 +251,7 @@ impl Drop for Held {
 
 impl Held {
     fn open(path: &Path) -> Result<Self, ConnectorError> {
+        disk::check_access(path, FileAccess::Write)?;
         for _ in 0..OPEN_TRIES {
             let file = OpenOptions::new()
                 .read(true)

@@ -1,7 +1,6 @@
 //! The file that is being read.
 
 use std::{
-    fs::File,
     io,
     path::{Path, PathBuf},
     sync::Arc,
@@ -80,7 +79,7 @@ impl Current {
         past: Arc<[u64]>,
         config: &LocalFilesConfig,
     ) -> io::Result<Self> {
-        let file = File::open(&path)?;
+        let file = crate::file::disk::open(&path)?;
         let plain = Manner::default();
         Ok(Self {
             name: name.clone(),
@@ -102,7 +101,7 @@ impl Current {
         place: &FilePlace,
         config: &LocalFilesConfig,
     ) -> io::Result<Self> {
-        let file = File::open(path)?;
+        let file = crate::file::disk::open(path)?;
         let (position, manner) = (&place.at, place.manner);
         if !holds(&file, position)? {
             // It did a moment ago: another file took the name.

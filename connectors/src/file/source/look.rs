@@ -87,7 +87,7 @@ pub(super) fn findings(
     config: &LocalFilesConfig,
 ) -> Result<Vec<String>, ConnectorError> {
     let told = config.told();
-    let file = File::open(path).map_err(|source| disk::error("read", path, source))?;
+    let file = disk::open(path).map_err(|source| disk::error("read", path, source))?;
     let sample = sample(&file, config, true).map_err(|error| unreadable(path, error))?;
     let Some(sample) = sample.filter(|sample| !sample.bytes.is_empty()) else {
         return Ok(vec!["nothing stands in it".to_owned()]);

@@ -72,7 +72,7 @@ impl Place {
                     .map_err(|source| disk::error("list", &self.directory, source));
             }
         };
-        let file = File::open(&path).map_err(|source| disk::error("read", &path, source))?;
+        let file = disk::open(&path).map_err(|source| disk::error("read", &path, source))?;
         let metadata = file
             .metadata()
             .map_err(|source| disk::error("read", &path, source))?;

@@ -4,7 +4,7 @@ use std::{path::Path, sync::Arc, time::Duration};
 
 use async_trait::async_trait;
 use bytes::Bytes;
-use hermod_api::Code;
+use hermod_api::{AccessPolicy, Code};
 use hermod_sdk::Secret;
 use hermod_storage::{
     Expect, Key, Kind, Object, Read, StoreKey, Transaction,
@@ -157,7 +157,12 @@ async fn attempt(
                 made
             };
             let document = json!({"fingerprint": key.fingerprint()}).to_string();
-            let transaction = Transaction::new().put(setting, Expect::Absent, document);
+            // I10: a new installation is restricted from its first transaction on; an upgraded one never gets here.
+            let policy = json!({"value": AccessPolicy::default().to_value()}).to_string();
+            let policy_key = Key::new(Kind::Setting, AccessPolicy::SETTING);
+            let transaction = Transaction::new()
+                .put(setting, Expect::Absent, document)
+                .put(policy_key, Expect::Any, policy);
             match metadata.registry.commit(transaction).await {
                 Ok(_) => Ok(Some(key)),
                 // Whose it is shows at the next look, as it does where nobody knows whether it was written.

@@ -1,7 +1,6 @@
 //! Which file a lineage goes on with, and from where.
 
 use std::{
-    fs::File,
     io,
     path::{Path, PathBuf},
     time::Instant,
@@ -208,7 +207,7 @@ pub(super) fn place_behind(
     scope: &Scope,
 ) -> Result<Option<FilePlace>, ConnectorError> {
     let failed = |source| disk::error("read", path, source);
-    let file = match File::open(path) {
+    let file = match disk::open(path) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
         file => file.map_err(failed)?,
     };

@@ -1,0 +1,165 @@
+//! Finds the files, variables and servers that a source or sink would use, without any I/O (I10).
+//!
+//! Keys mean the same in every connector, so most are recognized by name. A test fails for a key that is not classified.
+
+mod hosts;
+
+use hermod_sdk::access::{FileAccess, Resource, ResourceUse, embedded_resources};
+use serde_json::Value;
+
+use crate::{SINKS, SOURCES};
+
+/// Keys whose values are TLS certificates or keys.
+const TLS_FILES: [&str; 5] = [
+    "/tls/ca_file",
+    "/tls/certificate_file",
+    "/tls/key_file",
+    "/tls_ca_file",
+    "/sslrootcert",
+];
+
+/// Keys whose values are connection strings.
+const CONNECTION_STRINGS: [&str; 3] = ["/connection_string", "/uri", "/url"];
+
+/// Returns the resources of a source document, `{type, config, …}`, whose secrets are decrypted.
+pub fn source_resources(document: &Value) -> Vec<ResourceUse> {
+    let mut entries = SOURCES.iter();
+    let entry = entries.find(|entry| document["type"] == entry.spec.kind);
+    resources(document, entry.map(hermod_sdk::SourceEntry::schema))
+}
+
+/// Returns the resources of a sink document, `{type, config, …}`, whose secrets are decrypted.
+pub fn sink_resources(document: &Value) -> Vec<ResourceUse> {
+    let mut entries = SINKS.iter();
+    let entry = entries.find(|entry| document["type"] == entry.spec.kind);
+    resources(document, entry.map(hermod_sdk::SinkEntry::schema))
+}
+
+fn resources(document: &Value, schema: Option<Value>) -> Vec<ResourceUse> {
+    let mut document = document.clone();
+    if let (Some(config), Some(schema)) = (document.get_mut("config"), schema) {
+        hermod_sdk::coerce(config, &schema);
+    }
+    let mut finder = ResourceFinder {
+        kind: document["type"].as_str().unwrap_or_default(),
+        config: &document["config"],
+        found: embedded_resources(&document, ""),
+    };
+    finder.files();
+    finder.servers();
+    finder.object_storage();
+    finder.found
+}
+
+struct ResourceFinder<'a> {
+    kind: &'a str,
+    config: &'a Value,
+    found: Vec<ResourceUse>,
+}
+
+impl<'a> ResourceFinder<'a> {
+    fn text(&self, key: &str) -> Option<&'a str> {
+        let text = self.config.pointer(key)?.as_str();
+        text.filter(|text| !text.is_empty())
+    }
+
+    fn add(&mut self, key: &str, resources: impl IntoIterator<Item = Resource>) {
+        let uses = resources.into_iter();
+        let uses = uses.map(|resource| ResourceUse::new(format!("/config{key}"), resource));
+        self.found.extend(uses);
+    }
+
+    fn files(&mut self) {
+        let database = match self.kind {
+            "sqlite" => Some(("/path", FileAccess::Write)),
+            "sql_query" => Some(("/path", FileAccess::Read)),
+            _ => None,
+        };
+        let files = [
+            ("/local_path", FileAccess::Read),
+            ("/filename", FileAccess::Write),
+            ("/spool_dir", FileAccess::Write),
+        ];
+        for (key, access) in files.into_iter().chain(database) {
+            let path = self.text(key);
+            self.add(key, path.map(|path| Resource::Path(path.into(), access)));
+        }
+        for key in TLS_FILES {
+            let path = self.text(key);
+            self.add(key, path.and_then(|path| hosts::tls_file(path.as_ref())));
+        }
+    }
+
+    fn servers(&mut self) {
+        let port = self.config["port"].as_u64();
+        let port = port.and_then(|port| u16::try_from(port).ok());
+        let default_port = hosts::default_port(self.kind, self.config["driver"].as_str());
+        if let Some(list) = self.text("/host") {
+            self.add("/host", hosts::of_list(list, port.or(default_port)));
+        }
+        if let Some(address) = self.text("/addr") {
+            self.add("/addr", hosts::of_list(address, default_port));
+        }
+        let brokers = self.config["brokers"].as_array().into_iter().flatten();
+        for (index, broker) in brokers.enumerate() {
+            let found = hosts::of_list(broker.as_str().unwrap_or_default(), default_port);
+            self.add(&format!("/brokers/{index}"), found);
+        }
+        for key in CONNECTION_STRINGS {
+            // What a reference holds is the administrator's choice, who allowed the reference.
+            let text = self.text(key);
+            let text = text.filter(|text| hermod_sdk::Secret::new(*text).literal().is_some());
+            if let Some(text) = text {
+                let driver = self.config["driver"].as_str();
+                self.add(
+                    key,
+                    hosts::of_connection_string(self.kind, driver, text, port),
+                );
+            }
+        }
+        let names_no_server = ["/host", "/path"]
+            .iter()
+            .chain(&CONNECTION_STRINGS)
+            .all(|key| self.text(key).is_none());
+        if names_no_server && hosts::is_database(self.kind) {
+            self.add("/host", hosts::of_list("localhost", port.or(default_port)));
+        }
+        if let Some(proxy) = self.text("/proxy/url").filter(|url| *url != "environment") {
+            self.add("/proxy/url", [hosts::of_url(proxy, None)]);
+        }
+    }
+
+    fn object_storage(&mut self) {
+        if self.config["instance_credentials"] == true {
+            self.add("/instance_credentials", [Resource::InstanceCredentials]);
+        }
+        let text = |key| self.text(key).unwrap_or_default();
+        let default_endpoint = match self.kind {
+            "s3" => {
+                let region = self.text("/region").unwrap_or("us-east-1");
+                format!("https://s3.{region}.amazonaws.com")
+            }
+            "gcs" => "https://storage.googleapis.com".to_owned(),
+            "azure_blob" => format!("https://{}.blob.core.windows.net", text("/account")),
+            _ => return,
+        };
+        let mut endpoint = self
+            .text("/endpoint")
+            .unwrap_or(&default_endpoint)
+            .to_owned();
+        if self.kind == "s3" && self.config["path_style"] == false {
+            endpoint = endpoint.replacen("://", &format!("://{}.", text("/bucket")), 1);
+        }
+        // A Google service account key can name another server.
+        let key = serde_json::from_str::<Value>(text("/credentials_json")).unwrap_or_default();
+        let other = key["gcs_base_url"].as_str();
+        self.add(
+            "/credentials_json",
+            other.map(|url| hosts::of_url(url, None)),
+        );
+        self.add("/endpoint", [hosts::of_url(&endpoint, None)]);
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,100 @@
+use std::collections::BTreeSet;
+
+use serde_json::json;
+
+use super::*;
+
+/// Text keys that name no file and no server.
+const PLAIN_KEYS: &str = "access_key allowed_origins application_name auth.username auth_source changes.field \
+    changes.parameter changes.start changes.template client_id collection columns columns.data_type columns.source_field \
+    columns.target_column consumer container content_type data_path database dbname delimiter domain durable_name encoding \
+    events exchange fallback_ids group group_id history.by history.from history.of history.to id id_header \
+    idempotency_namespace inbox_prefix incremental_column index items key key_field key_header key_metadata key_prefix \
+    message_id pages.parameter pages.path pattern payload_field pipeline primary_id proxy.username publication_name query \
+    queue queue_name schedule sheet sink_ids slot_name stream stream_name subject subprotocols suffix table tables time \
+    timezone token_topic topic topics user username vhost";
+
+/// Text keys that the finder reads.
+const RESOURCE_KEYS: &str = "account addr brokers bucket connection_string endpoint filename host local_path path \
+    proxy.url region spool_dir sslrootcert tls.ca_file tls.certificate_file tls.key_file tls_ca_file uri url";
+
+fn text_keys(schema: &Value, name: &str, found: &mut BTreeSet<String>) {
+    let branches = ["anyOf", "oneOf", "allOf"].map(|key| schema[key].as_array());
+    for branch in branches.into_iter().flatten().flatten() {
+        text_keys(branch, name, found);
+    }
+    if let Some(items) = schema.get("items") {
+        text_keys(items, name, found);
+    }
+    for (key, property) in schema["properties"].as_object().into_iter().flatten() {
+        let key = format!("{name}.{key}");
+        text_keys(property, key.trim_start_matches('.'), found);
+    }
+    let is_free_text = schema["type"].to_string().contains("string")
+        && ["enum", "const", "writeOnly"].map(|key| schema.get(key)) == [None; 3];
+    if is_free_text {
+        found.insert(name.to_owned());
+    }
+}
+
+#[test]
+fn i10_every_text_key_of_every_connector_is_classified() {
+    let mut keys = BTreeSet::new();
+    let sources = SOURCES.iter().map(hermod_sdk::SourceEntry::schema);
+    for schema in sources.chain(SINKS.iter().map(hermod_sdk::SinkEntry::schema)) {
+        text_keys(&schema, "", &mut keys);
+    }
+    assert!(keys.contains("tls.key_file"));
+    for known in PLAIN_KEYS.split(' ').chain(RESOURCE_KEYS.split(' ')) {
+        keys.remove(known);
+    }
+    assert_eq!(keys, BTreeSet::new(), "do these name a file or a server?");
+}
+
+fn described(kind: &str, config: &Value) -> String {
+    let document = json!({"type": kind, "config": config});
+    let is_source = SOURCES.iter().any(|entry| entry.spec.kind == kind);
+    let find = if is_source {
+        source_resources
+    } else {
+        sink_resources
+    };
+    let describe = |found: ResourceUse| match found.resource {
+        Resource::Address { host, port } => format!("{host}:{}", port.unwrap_or_default()),
+        Resource::Path(path, _) => format!("path {}", path.display()),
+        Resource::TlsFile(path) => format!("tls {}", path.display()),
+        Resource::SecretFile(path) => format!("secret {}", path.display()),
+        Resource::Variable(name) => format!("env {name}"),
+        other => format!("{other:?}"),
+    };
+    let found: Vec<_> = find(&document).into_iter().map(describe).collect();
+    found.join(", ")
+}
+
+#[test]
+fn resources_are_found_in_every_notation() {
+    let table = json!([
+        ["http", {"url": "https://a.example/x", "headers": "A:${env:A},B:${file:/b}"}, "env A, secret /b, a.example:443"],
+        ["http", {"url": "http://a/", "proxy": {"url": "socks5://p"}}, "a:80, p:1080"],
+        ["postgres_cdc", {"connection_string": "host=a,b port=1,2 sslkey=/k sslcert=/c"}, "a:1, b:2, tls /c, tls /k"],
+        ["postgres", {"connection_string": "postgres://u:p@a/db?hostaddr=10.0.0.1"}, "10.0.0.1:5432"],
+        ["postgres", {"connection_string": "postgres:///db?host=/run/postgresql"}, "path /run/postgresql"],
+        ["postgres", {"connection_string": "${env:DB}"}, "env DB"],
+        ["postgres", {"host": "a, ::1", "port": "7"}, "a:7, ::1:7"],
+        ["mysql", {}, "localhost:3306"],
+        ["mysql_cdc", {"url": "mysql://u@a/?socket=/s&ssl-ca=/c"}, "path /s, tls /c"],
+        ["sql_query", {"connection_string": "sqlite:///d/a%20b.db?mode=ro"}, "path /d/a b.db"],
+        ["sql_query", {"driver": "SQLite", "connection_string": "x.db"}, "path x.db"],
+        ["sqlite", {"path": "x.db"}, "path x.db"],
+        ["webhook", {"path": "orders"}, ""],
+        ["redis", {"addr": "rediss://a/2"}, "a:6379"],
+        ["kafka", {"brokers": "a:1, [::1]:2"}, "a:1, [::1]:2"],
+        ["nats", {"url": "nats://a, b:5"}, "a:4222, b:5"],
+        ["s3", {"bucket": "b", "region": "r", "instance_credentials": "true"}, "InstanceCredentials, s3.r.amazonaws.com:443"],
+        ["s3", {"bucket": "a.example/", "endpoint": "http://e", "path_style": false}, "a.example:80"],
+    ]);
+    for row in table.as_array().unwrap() {
+        let found = described(row[0].as_str().unwrap(), &row[1]);
+        assert_eq!(found, row[2], "{row}");
+    }
+}

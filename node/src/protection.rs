@@ -1,0 +1,120 @@
+//! Lists the node's own files and environment variables, which no workflow may use (I10).
+
+use std::path::{Path, PathBuf};
+
+use hermod_sdk::access::ProtectedResources;
+use hermod_storage::SqliteOptions;
+
+use crate::{
+    bundle,
+    client::{KEY_VARIABLE, TOKEN_VARIABLE},
+    config::{Config, DEFAULT_FILE, FILE_VARIABLE, database, key::KEYS},
+};
+
+/// Directories of the data directory. Workflows can keep files such as `log.ndjson` next to them.
+const DATA_DIRECTORIES: [&str; 2] = ["log", "store"];
+
+/// The other entries of the data directory, each with its sidecars and temporary files.
+const DATA_FILES: [&str; 16] = [
+    "FORMAT",
+    "LOCK",
+    "NODE",
+    "STORE",
+    "control.sock",
+    database::FILE,
+    "hermod.db",
+    "history.db",
+    "journal.kept",
+    "log.damaged",
+    "store.before",
+    "store.damaged",
+    "store.export",
+    "store.key",
+    "store.new-key",
+    "worker.token",
+];
+
+/// Variables with credentials that are not configuration keys: those of the CLI, of OpenTelemetry and of the Go Hermod.
+const OTHER_VARIABLES: [&str; 7] = [
+    TOKEN_VARIABLE,
+    KEY_VARIABLE,
+    "OTEL_EXPORTER_OTLP_HEADERS",
+    "HERMOD_JWT_SECRET",
+    "HERMOD_LOG_DB_CONN",
+    "HERMOD_MASTER_KEY",
+    "HERMOD_WORKER_TOKEN",
+];
+
+/// Where the Debian package and the systemd unit keep the node's environment.
+const ENVIRONMENT_FILE: &str = "/etc/hermod/hermod.env";
+
+/// Protects them for the life of the process. `config_file` is the value of `--config`.
+pub(crate) fn install(config: &Config, config_file: Option<&Path>) {
+    let mut protected = ProtectedResources::default();
+    add_state(&mut protected, config);
+    add_configuration(&mut protected, config, config_file);
+    for key in KEYS {
+        protected.add_variable(key.variable());
+    }
+    for name in OTHER_VARIABLES {
+        protected.add_variable(name);
+    }
+    let secrets = [
+        &config.store_key,
+        &config.worker_reg_token,
+        &config.otlp.headers,
+    ];
+    for secret in secrets.into_iter().flatten() {
+        protected.add_secret(secret);
+    }
+    protected.install();
+}
+
+fn add_state(protected: &mut ProtectedResources, config: &Config) {
+    for name in DATA_DIRECTORIES {
+        protected.add_path(config.data_dir.join(name));
+    }
+    for name in DATA_FILES {
+        protected.add_path_with_sidecars(config.data_dir.join(name));
+    }
+    if config.db_type == "sqlite"
+        && let Ok(options) = SqliteOptions::parse(&config.db_conn)
+    {
+        // A relative path may also count from the working directory.
+        protected.add_path_with_sidecars(config.data_dir.join(&options.path));
+        protected.add_path_with_sidecars(options.path);
+    }
+}
+
+/// Adds what the next start would read, whether or not it exists today.
+fn add_configuration(protected: &mut ProtectedResources, config: &Config, named: Option<&Path>) {
+    let from_environment = |name: &str| std::env::var_os(name).map(PathBuf::from);
+    let login = from_environment("XDG_CONFIG_HOME")
+        .or_else(|| Some(from_environment("HOME")?.join(".config")))
+        .map(|directory| directory.join("hermod/client.toml"));
+    let private = [
+        named.map(Path::to_owned),
+        from_environment(FILE_VARIABLE),
+        Some(DEFAULT_FILE.into()),
+        Some(database::FILE.into()),
+        Some(ENVIRONMENT_FILE.into()),
+        login,
+        config.cluster_secret_file.clone(),
+        config.tls_key.clone(),
+        config.listen_socket.clone(),
+    ];
+    for path in private.into_iter().flatten() {
+        protected.add_path(path);
+    }
+    let public = [
+        config.tls_cert.clone(),
+        config.tls_client_ca.clone(),
+        std::env::current_exe().ok(),
+    ];
+    for path in public.into_iter().flatten() {
+        protected.add_read_only_path(path);
+    }
+    // Documents in this directory run with an administrator's privileges.
+    let workflows = config.workflows.as_deref();
+    protected.add_files_in(workflows.unwrap_or("workflows".as_ref()), &bundle::ENDINGS);
+}

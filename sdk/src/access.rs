@@ -1,0 +1,15 @@
+//! What a workflow may use on the machine that runs it (I10).
+//!
+//! A node installs its [`ProtectedResources`] once. Every connector calls [`check_path`] before it opens a file that a
+//! configuration names, and [`Secret::resolve`](crate::Secret::resolve) does so for references. A program that embeds the engine
+//! installs nothing, and nothing is restricted there.
+
+mod network;
+mod protected;
+mod real_path;
+mod resource;
+
+pub use network::{AddressClass, allow_link_local_names, resolve_host};
+pub use protected::{FileAccess, ProtectedResources, check_path, check_variable};
+pub use real_path::real_path;
+pub use resource::{Resource, ResourceUse, embedded_resources};

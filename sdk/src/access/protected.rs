@@ -1,0 +1,261 @@
+//! The node's own files and environment variables, which are off limits to every workflow (I10).
+
+use std::{
+    collections::BTreeSet,
+    ffi::OsStr,
+    fs, io,
+    os::unix::fs::MetadataExt,
+    path::{Path, PathBuf},
+    sync::{PoisonError, RwLock},
+};
+
+use super::real_path::{is_process_entry, real_path};
+use crate::{Secret, secret::Reference};
+
+static INSTALLED: RwLock<Option<ProtectedResources>> = RwLock::new(None);
+
+/// How a workflow uses a file.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum FileAccess {
+    /// It only reads the file.
+    Read,
+    /// It creates or changes the file.
+    Write,
+}
+
+/// The files and environment variables that belong to the node.
+#[derive(Clone, Debug, Default)]
+pub struct ProtectedResources {
+    paths: Vec<ProtectedPath>,
+    variables: BTreeSet<String>,
+}
+
+#[derive(Clone, Debug)]
+struct ProtectedPath {
+    path: PathBuf,
+    scope: PathScope,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum PathScope {
+    /// The file, or the directory and everything below it.
+    Exact,
+    /// The same, for writing only.
+    ReadOnly,
+    /// The same, and siblings named `NAME.SUFFIX` or `NAME-SUFFIX`.
+    WithSidecars,
+    /// The directory's files that have one of these extensions.
+    Extensions(&'static [&'static str]),
+}
+
+impl ProtectedResources {
+    /// Protects a file, or a directory and everything below it. It need not exist yet.
+    pub fn add_path(&mut self, path: impl Into<PathBuf>) {
+        self.add(path.into(), PathScope::Exact);
+    }
+
+    /// Protects a public file, such as a certificate, from being changed.
+    pub fn add_read_only_path(&mut self, path: impl Into<PathBuf>) {
+        self.add(path.into(), PathScope::ReadOnly);
+    }
+
+    /// Protects a file and its sidecars, such as `NAME-wal` and `NAME.new`.
+    pub fn add_path_with_sidecars(&mut self, path: impl Into<PathBuf>) {
+        self.add(path.into(), PathScope::WithSidecars);
+    }
+
+    /// Protects the files of a directory that have one of these extensions.
+    pub fn add_files_in(&mut self, directory: impl Into<PathBuf>, extensions: &'static [&str]) {
+        self.add(directory.into(), PathScope::Extensions(extensions));
+    }
+
+    /// Protects an environment variable.
+    pub fn add_variable(&mut self, name: impl Into<String>) {
+        self.variables.insert(name.into());
+    }
+
+    /// Protects the file or variable that one of the node's own secrets refers to.
+    pub fn add_secret(&mut self, secret: &Secret) {
+        match secret.reference() {
+            Some(Reference::Variable(name)) => self.add_variable(name),
+            Some(Reference::File(path)) => self.add_path(path),
+            None => {}
+        }
+    }
+
+    /// Applies the protection to the whole process, replacing any earlier one.
+    pub fn install(self) {
+        *INSTALLED.write().unwrap_or_else(PoisonError::into_inner) = Some(self);
+    }
+
+    fn add(&mut self, path: PathBuf, scope: PathScope) {
+        self.paths.push(ProtectedPath { path, scope });
+    }
+
+    fn covers(&self, path: &Path, access: FileAccess) -> bool {
+        let path = real_path(path);
+        if is_process_entry(&path) {
+            // A shell passes `<(command)` and standard input as such a pipe.
+            let target = fs::read_link(&path).unwrap_or_default();
+            return !target.to_string_lossy().starts_with("pipe:");
+        }
+        // Comparing inodes finds hard links and bind mounts as well.
+        let inodes: Vec<Inode> = path.ancestors().filter_map(inode).collect();
+        let mut protected = self.paths.iter();
+        protected.any(|protected| protected.covers(&path, &inodes, access))
+    }
+}
+
+impl ProtectedPath {
+    fn covers(&self, path: &Path, inodes: &[Inode], access: FileAccess) -> bool {
+        let contains = |protected: &Path| match inode(protected) {
+            Some(inode) => inodes.contains(&inode),
+            None => access == FileAccess::Write && path.starts_with(real_path(protected)),
+        };
+        match self.scope {
+            PathScope::ReadOnly if access == FileAccess::Read => false,
+            PathScope::Exact | PathScope::ReadOnly => {
+                contains(&self.path) || path.ancestors().any(|part| self.is_named(part))
+            }
+            PathScope::WithSidecars => {
+                let matches = |part| self.is_named(part) || self.has_sidecar(part);
+                contains(&self.path) || path.ancestors().any(matches)
+            }
+            PathScope::Extensions(extensions) => {
+                let matches = |file: &Path| {
+                    let extension = file.extension().and_then(OsStr::to_str);
+                    extension.is_some_and(|extension| extensions.contains(&extension))
+                };
+                if path.ancestors().any(|part| {
+                    matches(part) && part.parent() == Some(real_path(&self.path).as_path())
+                }) {
+                    return true;
+                }
+                // The files may be links to somewhere else, as in a Kubernetes volume.
+                let mut files = fs::read_dir(&self.path).into_iter().flatten().flatten();
+                matches(path) && files.any(|file| matches(&file.path()) && contains(&file.path()))
+            }
+        }
+    }
+
+    fn is_named(&self, path: &Path) -> bool {
+        path.file_name() == self.path.file_name() && self.is_sibling(path)
+    }
+
+    fn has_sidecar(&self, path: &Path) -> bool {
+        let (Some(name), Some(own)) = (path.file_name(), self.path.file_name()) else {
+            return false;
+        };
+        let suffix = name.as_encoded_bytes().strip_prefix(own.as_encoded_bytes());
+        matches!(suffix, Some([b'.' | b'-', ..])) && self.is_sibling(path)
+    }
+
+    fn is_sibling(&self, path: &Path) -> bool {
+        let own = std::path::absolute(&self.path).unwrap_or_default();
+        own.parent().map(real_path).as_deref() == path.parent()
+    }
+}
+
+/// Device and inode number.
+type Inode = (u64, u64);
+
+fn inode(path: &Path) -> Option<Inode> {
+    let metadata = fs::metadata(path).ok()?;
+    Some((metadata.dev(), metadata.ino()))
+}
+
+/// Checks that a workflow may use a file.
+///
+/// # Errors
+/// [`io::ErrorKind::PermissionDenied`] if the file belongs to the node.
+pub fn check_path(path: &Path, access: FileAccess) -> io::Result<()> {
+    deny_if(
+        |protected| protected.covers(path, access),
+        "the file belongs to the Hermod node and is off limits to workflows",
+    )
+}
+
+/// Checks that a workflow may read an environment variable.
+///
+/// # Errors
+/// [`io::ErrorKind::PermissionDenied`] if the variable belongs to the node.
+pub fn check_variable(name: &str) -> io::Result<()> {
+    deny_if(
+        // `getenv` of glibc takes `NAME=PREFIX` for a name, and returns the rest of the value.
+        |protected| name.contains('=') || protected.variables.contains(name),
+        "the variable configures the Hermod node and is off limits to workflows",
+    )
+}
+
+fn deny_if(is_protected: impl FnOnce(&ProtectedResources) -> bool, reason: &str) -> io::Result<()> {
+    let installed = INSTALLED.read().unwrap_or_else(PoisonError::into_inner);
+    if installed.as_ref().is_some_and(is_protected) {
+        return Err(io::Error::new(io::ErrorKind::PermissionDenied, reason));
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use std::os::unix::fs::symlink;
+
+    use super::{
+        FileAccess::{Read, Write},
+        *,
+    };
+
+    #[test]
+    fn i10_protected_files_are_recognized_under_every_name() {
+        let directory = tempfile::tempdir().unwrap();
+        let at = |name: &str| directory.path().join(name);
+        for name in ["data/log", "workflows", "mounted"] {
+            fs::create_dir_all(at(name)).unwrap();
+        }
+        for name in ["data/store.key", "cert.pem", "mounted/a.yaml"] {
+            fs::write(at(name), "x").unwrap();
+        }
+        symlink("data", at("alias")).unwrap();
+        symlink("data/log/new", at("dangling")).unwrap();
+        symlink("../mounted/a.yaml", at("workflows/a.yaml")).unwrap();
+        fs::hard_link(at("data/store.key"), at("hard")).unwrap();
+        let mut protected = ProtectedResources::default();
+        protected.add_path(at("data/log"));
+        protected.add_path(at("hermod.toml"));
+        protected.add_path_with_sidecars(at("data/store.key"));
+        protected.add_read_only_path(at("cert.pem"));
+        protected.add_files_in(at("workflows"), &["yaml"]);
+        for name in [
+            "data/store.key",
+            "data/store.key.new",
+            "data/log/../store.key",
+            "data/missing/../store.key",
+            "alias/store.key",
+            "hard",
+            "dangling",
+            "data/log/1.seg",
+            "hermod.toml",
+            "hermod.toml/x",
+            "workflows/new.yaml",
+            "mounted/a.yaml",
+            "/proc/self/environ",
+            "/proc/thread-self/mem",
+        ] {
+            for access in [Read, Write] {
+                assert!(protected.covers(&at(name), access), "{name}, {access:?}");
+            }
+        }
+        for name in [
+            "data/orders.ndjson",
+            "data/log.ndjson",
+            "data/store.keys",
+            "data/in/store.key",
+            "workflows/rows.csv",
+            "workflows/out/a.yaml",
+            "/proc/meminfo",
+        ] {
+            assert!(!protected.covers(&at(name), Write), "{name}");
+        }
+        assert!(!protected.covers(&at("cert.pem"), Read));
+        assert!(protected.covers(&at("cert.pem"), Write));
+    }
+}
