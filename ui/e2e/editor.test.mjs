@@ -209,3 +209,28 @@ test("a program is completed while it is typed, and what does not go with it is 
     .first()
     .waitFor();
 });
+
+test("workflows built from scratch get paths and files of their own, derived from their names", async () => {
+  const option = (name) => page.getByRole("option", { name }).first();
+  for (const [name, id] of [
+    ["Shop orders", "shop-orders"],
+    ["Shop clicks", "shop-clicks"],
+  ]) {
+    await open(page, "/workflows");
+    await button("New workflow").click();
+    await page.getByRole("menuitem", { name: "From scratch" }).click();
+    await option(/^Webhook/).click();
+    await page.getByRole("button", { name: "Add behind webhook" }).click();
+    await option(/^File/).click();
+    await page
+      .getByText(/data\/workflow-\d+\.ndjson/)
+      .first()
+      .waitFor();
+    await button("Publish").click();
+    await page.getByRole("dialog").getByLabel("Name").fill(name);
+    await button("Publish and start").click();
+    await button("Send a test message").waitFor();
+    const { sources, sinks } = await ask(page, "GET", `/api/workflows/${id}/export`);
+    assert.deepEqual([sources[0].config.path, sinks[0].config.filename], [id, `data/${id}.ndjson`]);
+  }
+});

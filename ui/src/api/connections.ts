@@ -105,11 +105,12 @@ export const addressQuery = (id: string) =>
     staleTime: 60_000,
   });
 
+/** The ids of the workflows that use a source or sink. */
+export const usersOf = async (side: Side, id: string) =>
+  (await data(api.GET(PATHS[side].users, { params: { path: { id } } }))).workflows;
+
 export const usersQuery = (side: Side, id: string) =>
-  queryOptions({
-    queryKey: [side, "one", id, "workflows"],
-    queryFn: async () => (await data(api.GET(PATHS[side].users, { params: { path: { id } } }))).workflows,
-  });
+  queryOptions({ queryKey: [side, "one", id, "workflows"], queryFn: () => usersOf(side, id) });
 
 const matching = (etag: string) => ({ header: { ...own.header, "If-Match": etag } });
 

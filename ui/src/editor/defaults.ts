@@ -1,24 +1,35 @@
 import type { Connector } from "../api/connections";
 import { isObject, member, type JsonObject } from "../format/exact";
 
-/** What a source or sink that is made for a workflow can be told without asking anybody, by the name of the setting. */
-const OWN: Readonly<Record<string, (workflow: string) => string>> = {
-  path: (workflow) => workflow,
-  filename: (workflow) => `data/${workflow}.ndjson`,
+/** The settings that are derived from the workflow's id, by connector type. */
+const DERIVED: Readonly<Record<string, (workflow: string) => Record<string, string>>> = {
+  webhook: (workflow) => ({ path: workflow }),
+  graphql: (workflow) => ({ path: workflow }),
+  grpc: (workflow) => ({ path: workflow }),
+  file: (workflow) => ({ filename: `data/${workflow}.ndjson` }),
+  sqlite: (workflow) => ({ path: `data/${workflow}.db` }),
 };
 
 /** With this key a database can be anywhere: nobody means the one that happens to be on the node's own machine. */
 const ANYWHERE = "connection_string";
 
 /** A configuration that works as it is; nothing where somebody has to say more. */
-export function workingConfig({ schema }: Connector, workflow: string): JsonObject | undefined {
+export function workingConfig({ type, schema }: Connector, workflow: string): JsonObject | undefined {
   const required = isObject(schema) && Array.isArray(schema["required"]) ? schema["required"] : [];
   if (isObject(schema) && member(schema["properties"], ANYWHERE) !== undefined) return undefined;
-  const config: JsonObject = {};
-  for (const name of required) {
-    const own = typeof name === "string" ? OWN[name] : undefined;
-    if (typeof name !== "string" || !own) return undefined;
-    config[name] = own(workflow);
-  }
-  return config;
+  const config = DERIVED[type]?.(workflow) ?? {};
+  return required.every((name) => typeof name === "string" && name in config) ? config : undefined;
+}
+
+/** The configuration with its derived settings for another workflow id; nothing if it has none, or the user has changed them. */
+export function renamedConfig(
+  type: string,
+  config: JsonObject,
+  from: string,
+  to: string,
+): JsonObject | undefined {
+  const derive = DERIVED[type];
+  if (!derive || Object.entries(derive(from)).some(([name, value]) => config[name] !== value))
+    return undefined;
+  return { ...config, ...derive(to) };
 }

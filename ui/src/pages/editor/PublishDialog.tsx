@@ -61,7 +61,7 @@ export function PublishDialog({
       notifications.show({ message: text.done(view.version) });
       // That it could not be started stays to be read.
       if (made.notStarted === undefined) onDone(made);
-      for (const key of ["workflow", "workflows", "drafts"]) {
+      for (const key of ["workflow", "workflows", "drafts", "sources", "sinks"]) {
         await client.invalidateQueries({ queryKey: [key] });
       }
     },

@@ -3,6 +3,7 @@ import { Problem } from "../../api/problem";
 import { withMember } from "../../forms/schema";
 import { printExact, type JsonObject } from "../../format/exact";
 import { idOf } from "../../format/id";
+import { renameEnds } from "./renameEnds";
 import { send, type Session } from "./session";
 
 export interface Wanted {
@@ -27,6 +28,19 @@ function named(document: JsonObject, id: string, name: string): JsonObject {
   return withMember(withId, "name", name === id || name === "" ? undefined : name);
 }
 
+/** Publishes the first version, with paths and file names that follow the workflow's name. */
+async function create(session: Session, document: JsonObject, { name, note }: Omit<Wanted, "start">) {
+  const [draft, id] = [session.id, newIdOf(session, name)];
+  try {
+    await renameEnds(document, draft, draft, id);
+    return await createWorkflow(printExact(named(document, id, name.trim())), note);
+  } catch (error) {
+    // The next attempt may have another name.
+    await renameEnds(document, draft, id, draft);
+    throw error;
+  }
+}
+
 /**
  * Makes the draft the next version. It goes on top of the version that it began with; where there is a later one that
  * says something else, it is refused (412) and nothing is overwritten (D2).
@@ -41,8 +55,7 @@ export async function publish(
   const { base } = session.kept.getState();
   const { document } = session.draft.getState();
   let held: Held;
-  if (!present)
-    held = await createWorkflow(printExact(named(document, newIdOf(session, name), name.trim())), note);
+  if (!present) held = await create(session, document, { name, note });
   else if (present.text !== base.text) throw new Problem(412, {});
   else {
     const mine = printExact(document);

@@ -7,6 +7,7 @@ import { Loaded } from "../../parts/Loaded";
 import { Needs } from "../../parts/Needs";
 import { Page } from "../../parts/Page";
 import { settingsText } from "../../text/settings";
+import { AccessPolicy } from "./AccessPolicy";
 import { Notifications } from "./Notifications";
 import { SettingsList } from "./SettingsList";
 
@@ -20,6 +21,7 @@ export function SettingsPage() {
           <Store />
         </SimpleGrid>
         <Notifications />
+        <AccessPolicy />
         <SettingsList />
       </Needs>
     </Page>
