@@ -1,6 +1,6 @@
 # `make` alone shows what there is. Every target works on a fresh clone with Rust 1.95 and, for tests, on Debian 12.
 .DEFAULT_GOAL := help
-.PHONY: help run release deb packaging cluster test crash model lint licences bench bench-wal bench-engine bench-nodes bench-ingest bench-files bench-postgres bench-capture bench-metadata bench-history bench-search bench-brokers bench-ui chaos sweep-postgres sweep-mysql sweep-disks fuzz fuzz-api ui e2e docs
+.PHONY: help run release deb packaging cluster test outside mixed-cluster crash model lint licences bench bench-wal bench-engine bench-nodes bench-ingest bench-files bench-postgres bench-capture bench-metadata bench-history bench-search bench-brokers bench-ui chaos sweep-postgres sweep-mysql sweep-disks fuzz fuzz-api ui e2e docs
 
 CARGO ?= cargo
 # `cargo install` puts tools there; it is not on everyone's PATH.
@@ -45,8 +45,16 @@ cluster: ## Starts three local nodes, a balancer and a PostgreSQL, and says what
 test: ## Installs the servers that tests need (Debian, as root) and runs all tests
 	@scripts/servers test
 	@scripts/ui
-	@tests/released/build 8c10f7e
 	$(CARGO) test --workspace --all-features
+
+outside: ## Builds and runs outside programs and `cargo install` against the committed HEAD, with the newest dependencies
+	@scripts/servers test
+	@CARGO=$(CARGO) scripts/outside
+
+mixed-cluster: ## Builds every release from its source, and upgrades a cluster of each under load
+	@scripts/servers test
+	@set -e; for source in tests/released/*/source.tar.gz; do tests/released/build $$(basename $$(dirname $$source)); done
+	$(CARGO) test --workspace --all-features --test main -- --ignored cluster::versions
 
 # `make test` tries 100,000. A failure says how to see it again, and keeps the disk.
 STATES ?= 10000000

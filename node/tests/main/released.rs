@@ -4,10 +4,12 @@
 //! - `program.rs`: a program that was written against its library, which `tests/library.rs` runs.
 //! - `raft.tar.gz`, `sqlite.tar.gz`: what a node of that commit left behind when it was killed: 20 messages that wait
 //!   for a sink, 3 dead letters, a file that was read to its end, a person, a sealed secret.
+//! - `state.tar.gz`, from the second release on: operator state, an API token and a backup.
 //!
 //! `tests/released/make PROGRAM COMMIT` writes such a folder with the program of a commit. None is ever edited.
 
 mod promises;
+mod state;
 
 use std::{
     fs,
@@ -25,8 +27,8 @@ use crate::{
     process::{Node, run, run_json, text, wait_for},
 };
 
-/// Returns the folder of each release, the oldest first.
-fn releases() -> Vec<PathBuf> {
+/// Returns the folder of each release, ordered by name.
+pub(crate) fn releases() -> Vec<PathBuf> {
     let entries = fs::read_dir(root().join("tests/released"))
         .unwrap()
         .map(|entry| entry.unwrap().path());
@@ -75,6 +77,8 @@ fn a_data_directory_of_every_release_opens_whole() {
             let directory = directory.path();
             let node = started(directory, store);
             let what = format!("{} {store}", release.display());
+            // I10: an upgraded installation keeps its reach, and is told so.
+            assert!(node.errors().contains("no access policy is set"), "{what}");
 
             // The backlog comes whole, in order, and before what is sent after it. The secret still fits.
             let sent = wait_for("the webhook is there", || {

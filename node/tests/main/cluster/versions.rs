@@ -25,19 +25,18 @@ use crate::{
     process::{text, wait_for},
 };
 
-/// Returns the first release's program, built from its source.
-fn first_release() -> PathBuf {
-    const COMMIT: &str = "8c10f7e";
+/// Returns a release's program, built from its source.
+fn release(commit: &str) -> PathBuf {
     // It is built beside today's.
     let target = Path::new(PROGRAM).ancestors().nth(2).unwrap();
     let built = Command::new("tests/released/build")
-        .arg(COMMIT)
+        .arg(commit)
         .env("CARGO_TARGET_DIR", target)
         .current_dir(root())
         .output()
         .unwrap();
     assert!(built.status.success(), "{}", text(&built.stderr));
-    target.join(format!("debug/hermod-{COMMIT}"))
+    target.join(format!("debug/hermod-{commit}"))
 }
 
 /// A file that grows, and a workflow that carries its rows to a web service.
@@ -174,8 +173,15 @@ impl Cluster {
 }
 
 #[test]
+#[ignore = "builds earlier releases: `make mixed-cluster`"]
 fn i1_nothing_acknowledged_is_lost_while_three_nodes_are_upgraded_under_load() {
-    let earlier = first_release();
+    for folder in crate::released::releases() {
+        upgrade_under_load(&release(folder.file_name().unwrap().to_str().unwrap()));
+    }
+}
+
+fn upgrade_under_load(earlier: &Path) {
+    let earlier = earlier.to_owned();
     let mut cluster = Cluster::of([(); 3].map(|()| earlier.clone()));
     cluster.survives(1);
     let service = Service::default();
@@ -202,8 +208,29 @@ fn i1_nothing_acknowledged_is_lost_while_three_nodes_are_upgraded_under_load() {
 }
 
 #[test]
+#[ignore = "builds earlier releases: `make mixed-cluster`"]
+fn i2_a_source_moves_between_members_of_the_second_release_and_of_today() {
+    let earlier = release("f3fb254");
+    let mut cluster = Cluster::of([(); 3].map(|()| earlier.clone()));
+    cluster.survives(1);
+    let mut rows = Rows::start(&cluster);
+    rows.pass("an earlier member");
+    cluster.upgrade(0);
+    cluster.pin(0, "rows", "n1");
+    rows.pass("a member of today");
+    cluster.pin(0, "rows", "n2");
+    rows.pass("an earlier member after one of today");
+    cluster.upgrade(1);
+    rows.pass("the same member, upgraded");
+    for node in cluster.nodes.into_iter().flatten() {
+        node.stop();
+    }
+}
+
+#[test]
+#[ignore = "builds earlier releases: `make mixed-cluster`"]
 fn i2_members_of_the_first_release_and_of_today_work_in_one_cluster() {
-    let earlier = first_release();
+    let earlier = release("8c10f7e");
     let mut cluster = Cluster::of([(); 3].map(|()| earlier.clone()));
     cluster.survives(1);
     let mut rows = Rows::start(&cluster);
