@@ -32,7 +32,7 @@ use bytestring::ByteString;
 use serde::{Serialize, de::DeserializeOwned};
 use serde_json::{Map, Value};
 
-pub use account::{AccessRole, PasswordHash, User};
+pub use account::{AccessRole, AdministratorRecovery, PasswordHash, User};
 pub use audit::{AUDIT_SINK, Audit, Copied};
 pub use draft::draft_key;
 pub use error::Error;
@@ -50,7 +50,7 @@ pub use workflow::{
 };
 
 use crate::{
-    Answer, Expect, Key, Kind, Object, Operation, Range, Read, Refusal, Revision, Store,
+    Answer, Change, Expect, Key, Kind, Object, Operation, Range, Read, Refusal, Revision, Store,
     StoreError, StoreErrorKind, Transaction,
     limits::{CHANGES_MAX, PAGE_MAX},
 };
@@ -83,7 +83,11 @@ const ATTEMPTS_MAX: usize = 8;
 #[derive(Clone)]
 pub struct Registry {
     store: Arc<dyn Store>,
+    write_check: Option<Arc<WriteCheck>>,
 }
+
+/// Decides whether an object may be written or deleted; the error says why not.
+type WriteCheck = dyn Fn(&Key) -> Result<(), String> + Send + Sync;
 
 /// An object whose document is a JSON object.
 #[derive(Clone, Debug, PartialEq)]
@@ -129,7 +133,23 @@ impl Entity {
 impl Registry {
     /// Makes a registry over a store.
     pub fn new(store: Arc<dyn Store>) -> Self {
-        Self { store }
+        Self {
+            store,
+            write_check: None,
+        }
+    }
+
+    /// Returns a registry over the same store that commits a transaction only if `check` accepts every object that it
+    /// writes or deletes. Other transactions fail as a whole with [`Error::Denied`].
+    #[must_use]
+    pub fn with_write_check(
+        &self,
+        check: impl Fn(&Key) -> Result<(), String> + Send + Sync + 'static,
+    ) -> Self {
+        Self {
+            store: self.store.clone(),
+            write_check: Some(Arc::new(check)),
+        }
     }
 
     /// Returns the store.
@@ -197,6 +217,13 @@ impl Registry {
 
     /// Commits a transaction, and returns the version that its objects have now.
     pub async fn commit(&self, mut transaction: Transaction) -> Result<Revision, Error> {
+        if let Some(check) = &self.write_check {
+            for change in &transaction.changes {
+                if let Change::Put { key, .. } | Change::Delete { key, .. } = change {
+                    check(key).map_err(|reason| Error::Denied { reason })?;
+                }
+            }
+        }
         // One that is as large as it may be has no room for the check.
         if transaction.parts() < CHANGES_MAX {
             transaction = transaction.check(hold::key(), Expect::Absent);

@@ -89,6 +89,28 @@ impl User {
     pub fn administers(&self) -> bool {
         self.role == AccessRole::Administrator && !self.disabled
     }
+
+    /// Returns whether a text can be a user name. Names appear in cookies and ids, so the alphabet is small.
+    pub fn is_valid_name(text: &str) -> bool {
+        let plain = |byte: u8| {
+            byte.is_ascii_lowercase()
+                || byte.is_ascii_digit()
+                || matches!(byte, b'.' | b'_' | b'-' | b'@')
+        };
+        (1..=64).contains(&text.len())
+            && text.bytes().all(plain)
+            && text.bytes().any(|byte| byte.is_ascii_alphanumeric())
+    }
+}
+
+/// What [`Registry::recover_administrator`] did.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum AdministratorRecovery {
+    /// No user had the name, so an administrator was created.
+    Created,
+    /// The administrator's password was reset.
+    Reset,
 }
 
 /// The object that is written whenever there is one administrator less, and with the first one.
@@ -144,8 +166,68 @@ impl Registry {
         let key = Key::new(Kind::User, user.username.as_str());
         let transaction = Transaction::new()
             .put(key.clone(), Expect::Absent, encode(user))
+            // An interrupted sign-in of an earlier release may have left a link to this name behind.
+            .delete(proof::identity_key(&user.username), Expect::Any)
             .record(audit.draft(&key));
         self.commit(transaction).await
+    }
+
+    /// Restores access for an administrator: sets the password, enables the account, removes its second factor and
+    /// revokes its sessions, all in one transaction. Creates the administrator if no user has the name.
+    ///
+    /// # Errors
+    /// [`Error::Denied`] if the user has another role: a password reset never promotes anybody.
+    pub async fn recover_administrator(
+        &self,
+        username: &str,
+        password: PasswordHash,
+        audit: &Audit,
+    ) -> Result<AdministratorRecovery, Error> {
+        let key = Key::new(Kind::User, username);
+        let mut user = User {
+            username: username.to_owned(),
+            full_name: String::new(),
+            email: String::new(),
+            role: AccessRole::Administrator,
+            disabled: false,
+            password,
+            password_changed_ms: self.store.now_ms(),
+        };
+        let present = self.store.get(&key, Read::Latest).await?;
+        let (outcome, transaction) = if let Some(present) = present {
+            let before: User = decode(&present)?;
+            if before.role != AccessRole::Administrator {
+                let reason = format!(
+                    "user `{username}` has the role {}; name an administrator, or an unused name to create one",
+                    before.role
+                );
+                return Err(Error::Denied { reason });
+            }
+            (user.full_name, user.email) = (before.full_name, before.email);
+            let transaction = Transaction::new()
+                .put(key.clone(), Expect::Version(present.version), encode(&user))
+                .delete(proof::factor_key(username), Expect::Any);
+            let transaction = self.without_sessions(transaction, username, "").await?;
+            (AdministratorRecovery::Reset, transaction)
+        } else {
+            let transaction = Transaction::new()
+                .put(key.clone(), Expect::Absent, encode(&user))
+                .put(administrators(), Expect::Any, "{}")
+                .delete(session::setup(), Expect::Any);
+            let transaction = proof::without(transaction, username);
+            (AdministratorRecovery::Created, transaction)
+        };
+        let created = outcome == AdministratorRecovery::Created;
+        let entry = audit.clone().with("created", created).draft(&key);
+        match self.commit(transaction.clone().record(entry)).await {
+            // Only an administrator can trim a full audit log, so it must not keep the last one out.
+            Err(Error::Full { what }) => {
+                tracing::error!(%what, user = username, "the audit log is full; recovering an administrator without an entry");
+                self.commit(transaction).await
+            }
+            done => done,
+        }?;
+        Ok(outcome)
     }
 
     /// Changes a person. The last administrator stays one.

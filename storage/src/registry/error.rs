@@ -54,6 +54,12 @@ pub enum Error {
     /// The setup token is wrong, used, or too old.
     #[error("the setup token is not valid")]
     SetupToken,
+    /// The caller may not make this change.
+    #[error("{reason}")]
+    Denied {
+        /// Why not.
+        reason: String,
+    },
     /// There are more than one answer can hold.
     #[error("there are too many objects of kind `{kind}`")]
     TooMany {

@@ -3,8 +3,11 @@
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use super::{Audit, Error, Registry, decode, encode};
+use super::{Audit, Error, Registry, User, decode, encode};
 use crate::{Expect, Key, Kind, Read, Revision, Transaction};
+
+/// Prefix of the settings that link a user name to an [`Identity`].
+const IDENTITIES: &str = ".identity/";
 
 /// A second factor: codes that change with the time.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -36,8 +39,8 @@ pub fn factor_key(user: &str) -> Key {
 }
 
 /// Returns where it is kept who vouches for a person.
-fn identity_key(user: &str) -> Key {
-    Key::new(Kind::Setting, format!(".identity/{user}"))
+pub(super) fn identity_key(user: &str) -> Key {
+    Key::new(Kind::Setting, format!("{IDENTITIES}{user}"))
 }
 
 /// Adds the removal of everything that belongs to a person's account.
@@ -84,6 +87,44 @@ impl Registry {
     pub async fn identity(&self, user: &str) -> Result<Option<Identity>, Error> {
         let object = self.store.get(&identity_key(user), Read::Latest).await?;
         object.as_ref().map(decode).transpose()
+    }
+
+    /// Returns the users linked to an identity, oldest first, each with the version of its object.
+    ///
+    /// There can be several: earlier releases created another account whenever the name changed at the provider.
+    pub async fn users_with_identity(
+        &self,
+        identity: &Identity,
+    ) -> Result<Vec<(Revision, User)>, Error> {
+        let mut users = Vec::new();
+        for link in self.below(Kind::Setting, IDENTITIES, Read::Latest).await? {
+            if decode::<Identity>(&link)? == *identity {
+                let name = link.key.id.strip_prefix(IDENTITIES).unwrap_or_default();
+                let key = Key::new(Kind::User, name);
+                users.extend(self.store.get(&key, Read::Latest).await?);
+            }
+        }
+        users.sort_by_key(|user| user.created_ms);
+        let read = users.iter().map(|user| Ok((user.version, decode(user)?)));
+        read.collect()
+    }
+
+    /// Creates a user together with the link to an identity.
+    ///
+    /// # Errors
+    /// [`Error::Conflict`] if the name is taken; the existing user keeps its own link, if it has one.
+    pub async fn add_user_with_identity(
+        &self,
+        user: &User,
+        identity: &Identity,
+        audit: &Audit,
+    ) -> Result<Revision, Error> {
+        let key = Key::new(Kind::User, user.username.as_str());
+        let transaction = Transaction::new()
+            .put(key.clone(), Expect::Absent, encode(user))
+            .put(identity_key(&user.username), Expect::Any, encode(identity))
+            .record(audit.draft(&key));
+        self.commit(transaction).await
     }
 
     /// Notes who vouches for a person.
