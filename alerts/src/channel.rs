@@ -6,15 +6,20 @@ mod web;
 
 use std::time::{Duration, Instant};
 
+use futures_util::future::join_all;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
+use tokio::{sync::oneshot, time::timeout};
 
 use crate::{Fault, Notice};
 pub use web::client as web_client;
 
-/// How long a channel may take for one notice.
+/// Deadline for sending one notice over one channel, from the DNS lookup to the last reply.
 const TIMEOUT: Duration = Duration::from_secs(15);
+
+/// How long a test waits for one channel before it starts the next anyway.
+const HEAD_START: Duration = Duration::from_secs(1);
 
 /// A way to people. The order is that in which they are tried.
 #[derive(
@@ -196,33 +201,65 @@ impl Sender {
         settings: &Notification,
     ) -> Result<(), String> {
         match channel {
-            Channel::Email => email::send(notice, settings).await,
+            // lettre's own timeout covers only the TCP connect.
+            Channel::Email => {
+                let sent = timeout(TIMEOUT, email::send(notice, settings)).await;
+                sent.unwrap_or_else(|_| {
+                    Err(format!(
+                        "the mail server did not accept the message within {} s; check `smtp_host`, `smtp_port` and `smtp_ssl`",
+                        TIMEOUT.as_secs()
+                    ))
+                })
+            }
             _ => web::send(&self.http, channel, notice, settings).await,
         }
     }
 
-    /// Sends a test over all channels, one after the other in their order.
+    /// Sends a test over all channels. They start in their order, and a slow one holds up the next for a second at most.
     pub async fn test(&self, now_ms: u64, settings: &Notification) -> Vec<TestResult> {
-        let (notice, usable) = (Notice::test(now_ms), settings.channels());
-        let mut results = Vec::new();
-        for channel in Channel::ALL {
-            let began = Instant::now();
-            let configured = usable.contains(&channel);
-            let sent = if configured {
-                self.send(channel, &notice, settings).await
-            } else {
-                let needs = channel.needs().join("` and `");
-                Err(format!("not set up: it needs `{needs}`"))
-            };
-            results.push(TestResult {
-                channel,
-                configured,
-                ok: sent.is_ok(),
-                error: sent.err(),
-                took_ms: began.elapsed().as_millis() as u64,
-            });
+        let notice = &Notice::test(now_ms);
+        let mut previous: Option<oneshot::Receiver<()>> = None;
+        let tests = Channel::ALL.map(|channel| {
+            // Dropping `release` lets the next channel start.
+            let (release, released) = oneshot::channel::<()>();
+            let turn = previous.replace(released);
+            async move {
+                if let Some(turn) = turn {
+                    turn.await.unwrap_or_default();
+                }
+                let mut test = std::pin::pin!(self.test_channel(channel, notice, settings));
+                let early = timeout(HEAD_START, &mut test).await;
+                drop(release);
+                match early {
+                    Ok(result) => result,
+                    Err(_) => test.await,
+                }
+            }
+        });
+        join_all(tests).await
+    }
+
+    async fn test_channel(
+        &self,
+        channel: Channel,
+        notice: &Notice,
+        settings: &Notification,
+    ) -> TestResult {
+        let began = Instant::now();
+        let configured = settings.channels().contains(&channel);
+        let sent = if configured {
+            self.send(channel, notice, settings).await
+        } else {
+            let needs = channel.needs().join("` and `");
+            Err(format!("not set up: it needs `{needs}`"))
+        };
+        TestResult {
+            channel,
+            configured,
+            ok: sent.is_ok(),
+            error: sent.err(),
+            took_ms: began.elapsed().as_millis() as u64,
         }
-        results
     }
 }
 

@@ -82,3 +82,30 @@ async fn i10_a_refusal_says_why_and_names_no_secret() {
     assert!(away.starts_with("Connection refused"), "{away}");
     assert!(!format!("{refused}{away}").contains("hunter2"));
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn i13_silent_servers_time_out_and_hold_up_no_other_channel() {
+    // The kernel accepts connections for this listener, and nobody ever answers them.
+    let silent = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let (port, http) = (silent.local_addr().unwrap().port(), Http::start());
+    let settings = Notification::new(json!({
+        "smtp_host": "127.0.0.1", "smtp_port": port, "smtp_from": "hermod@example.org", "default_email": "ann@example.org",
+        "slack_webhook": format!("http://127.0.0.1:{port}/slack"), "webhook_url": http.url("/hook"),
+    }));
+    let sender = Sender::new().unwrap();
+    let mut test = std::pin::pin!(sender.test(0, &settings));
+    let delivered = async {
+        while http.seen().is_empty() {
+            tokio::time::sleep(std::time::Duration::from_millis(20)).await;
+        }
+    };
+    tokio::select! {
+        results = &mut test => panic!("the webhook waited for the silent servers: {results:?}"),
+        () = delivered => {}
+    }
+    let results = test.await;
+    let error = |at: usize| results[at].error.clone().unwrap();
+    assert!(error(0).contains("within 15 s"), "{results:?}");
+    assert!(results[1].configured && !error(1).is_empty(), "{results:?}");
+    assert!(results[3].ok, "{results:?}");
+}

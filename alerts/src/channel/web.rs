@@ -98,12 +98,19 @@ fn plain(notice: &Notice, base: Option<String>) -> Value {
 async fn answered(request: RequestBuilder) -> Result<(), String> {
     // I10: the address may be a secret.
     let failed = |error: reqwest::Error| cause_of_request(&error.without_url());
-    let response = request.send().await.map_err(failed)?;
+    let mut response = request.send().await.map_err(failed)?;
     let status = response.status();
     if status.is_success() {
         return Ok(());
     }
-    let answer = response.text().await.unwrap_or_default();
+    // I9: only the start of the body is read.
+    let mut answer = Vec::new();
+    while answer.len() < 4 * ANSWER_MAX
+        && let Ok(Some(chunk)) = response.chunk().await
+    {
+        answer.extend_from_slice(&chunk);
+    }
+    let answer = String::from_utf8_lossy(&answer);
     let answer = cut(answer.replace(['\n', '\r'], " "), ANSWER_MAX);
     Err(format!("it answers {status}: {answer}"))
 }

@@ -1,19 +1,27 @@
-//! Sends notices, and tries again what was not taken.
+//! Sends notices and retries failed deliveries. Each channel has its own loop, so a slow one delays no other (I13).
 
 use std::time::Duration;
 
-use hermod_alerts::{NOTICES, Notice, Sender};
-use hermod_storage::{Expect, Kind, Object, Read, Transaction, registry};
+use futures_util::future::join_all;
+use hermod_alerts::{Channel, NOTICES, Notice, Sender};
+use hermod_storage::{Expect, Key, Kind, Read, Transaction, registry};
 use serde_json::json;
-use tokio::time::sleep;
+use tokio::{sync::Mutex, time::sleep};
 
 use super::{Duty, alerts::notification};
 
-/// Between two looks.
-const LOOK_EVERY: Duration = Duration::from_secs(1);
+/// Interval between checks for notices that are due.
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Notices that are kept (I9).
 const KEPT: usize = 200;
+
+struct NoticeDispatcher<'a> {
+    duty: &'a Duty,
+    sender: Sender,
+    /// Held while a stored notice is updated: all channels record their outcome in the same document.
+    writing: Mutex<()>,
+}
 
 /// Sends until it is dropped.
 pub(super) async fn send(duty: &Duty) {
@@ -24,55 +32,90 @@ pub(super) async fn send(duty: &Duty) {
             return std::future::pending().await;
         }
     };
-    loop {
-        if let Err(error) = look(duty, &sender).await {
-            tracing::debug!(%error, "notices cannot be looked after");
-        }
-        sleep(LOOK_EVERY).await;
-    }
+    let dispatcher = NoticeDispatcher {
+        duty,
+        sender,
+        writing: Mutex::new(()),
+    };
+    let channels = join_all(Channel::ALL.map(|channel| dispatcher.run_channel(channel)));
+    tokio::join!(channels, dispatcher.run_retention());
 }
 
-async fn look(duty: &Duty, sender: &Sender) -> Result<(), registry::Error> {
-    let registry = duty.core.registry();
-    let objects = registry.below(Kind::Setting, NOTICES, Read::Local).await?;
-    let surplus = objects.len().saturating_sub(KEPT);
-    for (at, object) in objects.iter().enumerate() {
-        if at < surplus {
-            write(duty, object, None).await?;
-            continue;
+impl NoticeDispatcher<'_> {
+    async fn run_channel(&self, channel: Channel) {
+        loop {
+            if let Err(error) = self.send_due(channel).await {
+                tracing::debug!(?channel, %error, "cannot read or update notices");
+            }
+            sleep(POLL_INTERVAL).await;
         }
-        let Ok(mut notice) = serde_json::from_slice::<Notice>(&object.document) else {
-            continue;
-        };
-        let due = notice.due(duty.core.store().now_ms());
-        if due.is_empty() {
-            continue;
+    }
+
+    async fn run_retention(&self) {
+        loop {
+            if let Err(error) = self.delete_oldest().await {
+                tracing::debug!(%error, "cannot delete old notices");
+            }
+            sleep(POLL_INTERVAL).await;
         }
-        let settings = notification(&duty.core).await?;
-        for channel in due {
-            let sent = sender.send(channel, &notice, &settings).await;
+    }
+
+    async fn send_due(&self, channel: Channel) -> Result<(), registry::Error> {
+        let core = &self.duty.core;
+        let objects = core.registry().below(Kind::Setting, NOTICES, Read::Local);
+        for object in objects.await? {
+            let Ok(notice) = serde_json::from_slice::<Notice>(&object.document) else {
+                continue;
+            };
+            if !notice.due(core.store().now_ms()).contains(&channel) {
+                continue;
+            }
+            let settings = notification(core).await?;
+            let sent = self.sender.send(channel, &notice, &settings).await;
             if let Err(error) = &sent {
                 tracing::warn!(?channel, error, "a notice was not taken; it is tried again");
             }
-            notice.tried(channel, duty.core.store().now_ms(), sent);
+            self.record_attempt(object.key, channel, sent).await?;
         }
-        write(duty, object, Some(&notice)).await?;
+        Ok(())
     }
-    Ok(())
-}
 
-async fn write(
-    duty: &Duty,
-    object: &Object,
-    notice: Option<&Notice>,
-) -> Result<(), registry::Error> {
-    let (lease, epoch) = duty.lease();
-    let transaction = Transaction::new().guard(lease, epoch);
-    let key = object.key.clone();
-    let transaction = match notice {
-        Some(notice) => transaction.put(key, Expect::Any, json!(notice).to_string()),
-        None => transaction.delete(key, Expect::Any),
-    };
-    duty.core.registry().commit(transaction).await?;
-    Ok(())
+    /// Adds the outcome to the notice as it is stored now: other channels may have updated it meanwhile.
+    async fn record_attempt(
+        &self,
+        key: Key,
+        channel: Channel,
+        outcome: Result<(), String>,
+    ) -> Result<(), registry::Error> {
+        let _writing = self.writing.lock().await;
+        let store = self.duty.core.store();
+        let Some(object) = store.get(&key, Read::Local).await? else {
+            return Ok(());
+        };
+        let Ok(mut notice) = serde_json::from_slice::<Notice>(&object.document) else {
+            return Ok(());
+        };
+        notice.tried(channel, store.now_ms(), outcome);
+        let (expect, document) = (Expect::Version(object.version), json!(notice).to_string());
+        self.commit(Transaction::new().put(key, expect, document))
+            .await
+    }
+
+    async fn delete_oldest(&self) -> Result<(), registry::Error> {
+        let registry = self.duty.core.registry();
+        let objects = registry.below(Kind::Setting, NOTICES, Read::Local).await?;
+        let surplus = objects.len().saturating_sub(KEPT);
+        for object in objects.into_iter().take(surplus) {
+            self.commit(Transaction::new().delete(object.key, Expect::Any))
+                .await?;
+        }
+        Ok(())
+    }
+
+    async fn commit(&self, transaction: Transaction) -> Result<(), registry::Error> {
+        let (lease, epoch) = self.duty.lease();
+        let registry = self.duty.core.registry();
+        registry.commit(transaction.guard(lease, epoch)).await?;
+        Ok(())
+    }
 }
