@@ -24,6 +24,7 @@ mod identity;
 mod job;
 mod label;
 mod latest;
+mod login_audit;
 mod messages;
 mod oidc;
 mod openapi;
@@ -49,6 +50,7 @@ mod validation;
 mod workflow;
 
 use std::{
+    ops::Deref,
     sync::{Arc, OnceLock},
     time::Duration,
 };
@@ -69,6 +71,7 @@ use crate::{
 pub use cors::Hsts;
 use cors::Origins;
 use latest::Latest;
+use login_audit::LoginAudit;
 use validation::Validators;
 
 /// What every path of the API begins with.
@@ -205,12 +208,12 @@ impl Api {
             reason,
         })?;
         let options = Arc::new(options);
-        let shared = Arc::new(Shared {
+        let services = Arc::new(Services {
             origins: Origins::new(&options.allow_origins)?,
-            registry,
             platform,
             passwords: Passwords::new()?,
             attempts: Attempts::default(),
+            login_audit: LoginAudit::default(),
             validators,
             registration,
             streams: Arc::new(Semaphore::new(STREAMS_MAX)),
@@ -221,6 +224,7 @@ impl Api {
             options: options.clone(),
             hsts,
         });
+        let shared = Arc::new(Shared { registry, services });
         Ok(Self {
             router: gate::router(&shared, routes),
             apart: shared.apart.clone(),
@@ -251,13 +255,28 @@ pub fn openapi() -> Value {
 
 /// What every request needs.
 pub(crate) struct Shared {
+    /// For a token with scopes, a registry that writes only the objects within them.
+    registry: Registry,
+    services: Arc<Services>,
+}
+
+impl Deref for Shared {
+    type Target = Services;
+
+    fn deref(&self) -> &Services {
+        &self.services
+    }
+}
+
+/// The part of [`Shared`] that is the same for every caller.
+pub(crate) struct Services {
     options: Arc<ApiOptions>,
     hsts: Hsts,
     origins: Origins,
-    registry: Registry,
     platform: Arc<dyn Platform>,
     passwords: Passwords,
     attempts: Attempts,
+    login_audit: LoginAudit,
     validators: Validators,
     registration: Option<String>,
     streams: Arc<Semaphore>,

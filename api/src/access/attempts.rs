@@ -94,6 +94,20 @@ impl Attempts {
         }
     }
 
+    /// Forgets failures for a name that were counted against a password that was replaced `age` ago.
+    pub(crate) fn password_replaced(&self, name: &str, age: Duration) {
+        if age >= WINDOW {
+            return;
+        }
+        let latest_end = Instant::now() + WINDOW.saturating_sub(age);
+        self.counts().retain(|counter, count| match counter {
+            Counter::Both(_, counted) | Counter::Name(counted) => {
+                counted != name || count.ends > latest_end
+            }
+            Counter::Address(_) => true,
+        });
+    }
+
     fn counts(&self) -> MutexGuard<'_, HashMap<Counter, Count>> {
         self.counts.lock().unwrap_or_else(PoisonError::into_inner)
     }

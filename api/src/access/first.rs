@@ -113,14 +113,7 @@ pub(crate) fn administrator(
     }
 }
 
-/// Returns whether a text can be a user's name. It stands in cookies and ids, so it is plain.
+/// Returns whether a text can be a user name.
 pub(crate) fn is_username(text: &str) -> bool {
-    let plain = |byte: u8| {
-        byte.is_ascii_lowercase()
-            || byte.is_ascii_digit()
-            || matches!(byte, b'.' | b'_' | b'-' | b'@')
-    };
-    (1..=64).contains(&text.len())
-        && text.bytes().all(plain)
-        && text.bytes().any(|byte| byte.is_ascii_alphanumeric())
+    User::is_valid_name(text)
 }

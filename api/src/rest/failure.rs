@@ -95,6 +95,7 @@ impl From<registry::Error> for Problem {
                 conflict(detail)
             }
             Error::Limit { .. } | Error::TooMany { .. } => conflict(detail),
+            Error::Denied { .. } => forbidden(detail),
             Error::Contended(_) => unavailable(detail, None),
             Error::Dangling(_) => invalid_at("", detail),
             Error::SetUp => Self::new(Code::Setup, StatusCode::CONFLICT, detail),

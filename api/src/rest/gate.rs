@@ -28,6 +28,7 @@ use super::{
     cors,
     failure::{forbidden, invalid, malformed, missing, sign_in},
     route::{Access, Parameter, ParameterKind, Route},
+    scope,
 };
 use crate::{Code, access::same, problem::Problem, proxies::Peer};
 
@@ -197,7 +198,8 @@ async fn pass(
         busy: head.extensions.remove::<Busy>(),
         headers: head.headers,
     };
-    let reply = (route.handler)(shared.clone(), call).await;
+    let reply = async { (route.handler)(scope::confine(shared, route, &call).await?, call).await };
+    let reply = reply.await;
     let mut reply = reply.map_err(|problem| if ends { problem.closing() } else { problem })?;
     if ends {
         let close = HeaderValue::from_static("close");

@@ -2,7 +2,10 @@
 
 use std::{sync::Arc, time::Duration};
 
-use hermod_storage::registry::{self, AccessRole, Session};
+use hermod_storage::{
+    Key, Kind, Read,
+    registry::{self, AccessRole, Session, User},
+};
 use hyper::{StatusCode, header::SET_COOKIE};
 
 use super::{
@@ -11,6 +14,7 @@ use super::{
     factor,
     failure::{invalid_at, password, sign_in, stale},
     identity::{COOKIE_NAME, SESSION_MS},
+    login_audit::{self, FailedLogin, LoginFailure},
     oidc,
     route::Access,
     routes,
@@ -69,23 +73,67 @@ pub(crate) async fn setup(shared: Arc<Shared>, call: Call) -> Result<Reply, Prob
 pub(crate) async fn login(shared: Arc<Shared>, call: Call) -> Result<Reply, Problem> {
     let given: Login = call.body()?;
     let name = given.username.to_ascii_lowercase();
-    attempt(&shared, &call, &name)?;
+    if let Err(locked) = attempt(&shared, &call, &name) {
+        retry_locked_out(&shared, &call, &name, locked).await?;
+    }
     let known = if is_username(&name) {
         shared.registry.user(&name).await?
     } else {
         None
     };
-    let known = known.map(|(_, user)| user).filter(|user| !user.disabled);
-    let kept = known.as_ref().map(|user| &user.password);
+    let known = known.map(|(_, user)| user);
+    let enabled = known.as_ref().filter(|user| !user.disabled);
+    let kept = enabled.map(|user| &user.password);
     let fits = shared.passwords.fits(&given.password, kept).await;
     if !fits.map_err(|error| password(error, "/password"))? {
-        tracing::warn!(address = %call.address, "a login has failed");
+        let reason = match &known {
+            None => LoginFailure::UnknownUser,
+            Some(user) if user.disabled => LoginFailure::AccountDisabled,
+            Some(_) => LoginFailure::WrongPassword,
+        };
+        let account = known.as_ref().map(|user| user.username.as_str());
+        login_audit::record(&shared, &call, FailedLogin::password(reason, account)).await;
         let detail = "name and password do not fit";
         return Err(Problem::new(Code::SignIn, StatusCode::UNAUTHORIZED, detail));
     }
-    factor::ask(&shared, &name, given.code.as_deref()).await?;
+    let code = given.code.as_deref().filter(|code| !code.trim().is_empty());
+    if let Err(problem) = factor::ask(&shared, &name, code).await {
+        // Being asked for the code is the normal first step of a login, not a failure.
+        if code.is_some() && problem.status() == StatusCode::UNAUTHORIZED {
+            let failed = FailedLogin::password(LoginFailure::WrongSecondFactor, Some(&name));
+            login_audit::record(&shared, &call, failed).await;
+        }
+        return Err(problem);
+    }
     shared.attempts.succeeded(call.address, &name);
     opened(&shared, &call, &name, StatusCode::OK).await
+}
+
+/// Lifts a lockout that predates the account's current password, so that a reset takes effect at once on every node.
+/// Otherwise audits the attempt and returns `locked`.
+async fn retry_locked_out(
+    shared: &Shared,
+    call: &Call,
+    name: &str,
+    locked: Problem,
+) -> Result<(), Problem> {
+    let store = shared.registry.store();
+    // A local read: attempts during a lockout are unlimited and must stay cheap.
+    let object = store.get(&Key::new(Kind::User, name), Read::Local).await;
+    let object = object.ok().flatten();
+    let user = object.and_then(|object| serde_json::from_slice::<User>(&object.document).ok());
+    if let Some(user) = &user
+        && let Some(age_ms) = store.now_ms().checked_sub(user.password_changed_ms)
+    {
+        let age = Duration::from_millis(age_ms);
+        shared.attempts.password_replaced(name, age);
+        if attempt(shared, call, name).is_ok() {
+            return Ok(());
+        }
+    }
+    let failed = FailedLogin::password(LoginFailure::LockedOut, user.map(|_| name));
+    login_audit::record(shared, call, failed).await;
+    Err(locked)
 }
 
 /// I9: guesses are counted, in a table that is bounded.

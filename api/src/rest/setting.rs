@@ -1,5 +1,7 @@
 //! Settings of the platform.
 
+mod destination;
+
 use std::sync::Arc;
 
 use hermod_storage::{Expect, Key, Kind, registry::Entity};
@@ -126,6 +128,9 @@ pub(crate) async fn save(shared: Arc<Shared>, call: Call) -> Result<Reply, Probl
         sealed(&shared, &owner, name, given.value, kept)?
     };
     alert::check(&shared, name, &asked).await?;
+    if let Some(kept) = kept {
+        destination::check(name, kept, &value, &asked)?;
+    }
     let mut shown = value.clone();
     mask_sealed(&mut shown);
     let audit = call.audit("setting.update").with("after", shown);

@@ -29,6 +29,7 @@ pub(crate) const SIDES: [(&str, Direction); 2] =
 
 pub(crate) async fn export(shared: Arc<Shared>, call: Call) -> Result<Reply, Problem> {
     let mut bundle = shared.registry.bundle(call.id()).await?;
+    admit_export(&call, &bundle)?;
     for (name, side) in SIDES {
         let all = bundle.get_mut(name).and_then(Value::as_array_mut);
         for one in all.into_iter().flatten() {
@@ -46,6 +47,22 @@ pub(crate) async fn export(shared: Arc<Shared>, call: Call) -> Result<Reply, Pro
         secret::mask_sealed(workflow);
     }
     Ok(Reply::json(&bundle))
+}
+
+/// I10: a token exports only objects within its scopes. A bundle with parts left out would look complete, so it is rejected.
+fn admit_export(call: &Call, bundle: &Value) -> Result<(), Problem> {
+    let scopes = &call.caller()?.scopes;
+    for (list, kind, id) in [
+        ("sources", Kind::Source, "id"),
+        ("sinks", Kind::Sink, "id"),
+        ("schemas", Kind::Schema, "name"),
+    ] {
+        for part in bundle[list].as_array().into_iter().flatten() {
+            let id = part[id].as_str().unwrap_or_default();
+            scopes.admit_object("export", &Key::new(kind, id))?;
+        }
+    }
+    Ok(())
 }
 
 pub(crate) async fn import(shared: Arc<Shared>, mut call: Call) -> Result<Reply, Problem> {
@@ -69,7 +86,7 @@ pub(crate) async fn import(shared: Arc<Shared>, mut call: Call) -> Result<Reply,
         _ => Vec::new(),
     };
     super::resources::authorize_workflow(&shared, &call, &workflow, "/workflow").await?;
-    let parts = parts(&shared, &call, bundle).await?;
+    let mut parts = parts(&shared, &call, bundle).await?;
     let whole = json!({
         "workflow": workflow,
         "sources": documents(&parts, Direction::Source),
@@ -99,6 +116,9 @@ pub(crate) async fn import(shared: Arc<Shared>, mut call: Call) -> Result<Reply,
         ends_draft: false,
         audit: call.audit("workflow.import"),
     };
+    // Parts outside of the token's scopes are unchanged, and were needed only for validation.
+    let scopes = &call.caller()?.scopes;
+    parts.retain(|part| scopes.admit_object("change", &part.key).is_ok());
     // All or none: a bundle that is half there is worse than none.
     shared.registry.save_bundle(&id, draft, parts).await?;
     call.names.insert("id".to_owned(), id);
@@ -109,6 +129,23 @@ pub(crate) async fn import(shared: Arc<Shared>, mut call: Call) -> Result<Reply,
 fn documents(parts: &[Part], side: Direction) -> Vec<&Map<String, Value>> {
     let ours = parts.iter().filter(|part| part.key.kind == kind_of(side));
     ours.map(|part| &part.document).collect()
+}
+
+/// Returns whether an imported source or sink equals the stored one, once defaults are spelled out as an export does.
+fn is_unchanged(
+    shared: &Shared,
+    side: Direction,
+    imported: Option<&Map<String, Value>>,
+    stored: Option<&Map<String, Value>>,
+) -> bool {
+    let spelled_out = |document: &Map<String, Value>| {
+        let mut document = document.clone();
+        if let Some(schema) = schema_of(shared, side, &document) {
+            hermod_sdk::spell_out(&mut document, schema);
+        }
+        document
+    };
+    imported.is_some() && imported.map(spelled_out) == stored.map(spelled_out)
 }
 
 /// Reads and checks sources and sinks; everything that is wrong is said at once.
@@ -148,7 +185,13 @@ async fn parts(
                 .as_ref()
                 .map_or(Expect::Absent, |entity| Expect::Version(entity.version));
             let kept = before.as_ref().map(|entity| &entity.document);
-            match taken(shared, call, side, &id, document, kept).await {
+            let key = Key::new(kind_of(side), id.as_str());
+            let taken = taken(shared, call, side, &id, document, kept).await;
+            // Checked here as well as at the commit, because the bundle's schemas are registered before that.
+            if !is_unchanged(shared, side, taken.as_ref().ok(), kept) {
+                call.caller()?.scopes.admit_object("change", &key)?;
+            }
+            match taken {
                 Ok(document) => {
                     let audit = match side {
                         Direction::Source => call.audit("source.import"),
@@ -156,7 +199,7 @@ async fn parts(
                     };
                     let shown = secret::masked(&*shared.platform, side, &document);
                     parts.push(Part {
-                        key: Key::new(kind_of(side), id),
+                        key,
                         document,
                         expect,
                         audit: audit.with("after", shown),

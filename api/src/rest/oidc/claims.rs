@@ -1,125 +1,208 @@
-//! What the provider says of somebody.
+//! The claims of an ID token and of the userinfo endpoint.
 
-use base64::{Engine as _, engine::general_purpose::URL_SAFE_NO_PAD};
 use hermod_storage::registry::{AccessRole, Identity};
 use serde_json::{Map, Value};
 
-use super::{Refusal, Settings};
+use super::{LoginFailure, SignInError, settings::OidcSettings};
 use crate::access::is_username;
 
-/// How far two clocks may differ, in seconds.
+/// Tolerated clock skew, in seconds.
 const SKEW_S: u64 = 120;
 
-/// The most characters of a user's name.
+/// Longest user name, in characters.
 const NAME_MAX: usize = 64;
 
-pub(super) struct Claims(Map<String, Value>);
+/// Longest subject, in bytes. Source: OpenID Connect Core 1.0, section 2
+const SUBJECT_MAX: usize = 255;
+
+/// Google vouches for a company's domain only through the `hd` claim: a personal account can have any address.
+const GOOGLE: &str = "https://accounts.google.com";
+
+pub(super) struct Claims {
+    values: Map<String, Value>,
+    /// Whether the ID token or the userinfo response marks the email address as unverified.
+    is_email_unverified: bool,
+}
+
+/// The role that a user's groups map to.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) struct GroupRole {
+    /// The highest role among the groups that the provider listed.
+    pub(super) highest: Option<AccessRole>,
+    /// False if the claim is absent or truncated, so that the user may be in other groups too.
+    pub(super) is_complete: bool,
+}
 
 impl Claims {
-    /// Reads an ID token that came straight from the provider.
-    pub(super) fn of_token(token: &str) -> Result<Self, Refusal> {
-        let body = token.split('.').nth(1).unwrap_or_default();
-        let body = URL_SAFE_NO_PAD.decode(body.trim_end_matches('='))?;
-        Ok(Self(serde_json::from_slice(&body)?))
+    pub(super) fn new(values: Map<String, Value>) -> Self {
+        Self {
+            is_email_unverified: marks_email_unverified(&values),
+            values,
+        }
     }
 
-    /// Adds what is said elsewhere of the same person.
-    pub(super) fn add(&mut self, more: Map<String, Value>) -> Result<(), Refusal> {
+    /// Adds the claims of the userinfo endpoint that the ID token lacks.
+    pub(super) fn add(&mut self, more: Map<String, Value>) -> Result<(), SignInError> {
         // Source: OpenID Connect Core 1.0, section 5.3.4
-        if more.get("sub") != self.0.get("sub") {
-            return Err("the provider speaks of two people".into());
+        if more.get("sub") != self.values.get("sub") {
+            let message =
+                "the provider's userinfo response is about another user than its ID token";
+            return Err(SignInError::new(LoginFailure::InvalidToken, message));
         }
+        self.is_email_unverified |= marks_email_unverified(&more);
         for (name, value) in more {
-            self.0.entry(name).or_insert(value);
+            self.values.entry(name).or_insert(value);
         }
         Ok(())
     }
 
-    /// Checks that it was said by the provider, to us, now, and in answer to this browser.
+    /// Checks that the provider issued the token to this client for this sign-in, and that it is valid now.
     pub(super) fn check(
         &self,
         issuer: &str,
         client: &str,
         nonce: &str,
         now_s: u64,
-    ) -> Result<(), Refusal> {
-        let audience = match self.0.get("aud") {
+    ) -> Result<(), SignInError> {
+        let is_audience = match self.values.get("aud") {
             Some(Value::Array(all)) => all.iter().any(|one| one == client),
             Some(one) => one == client,
             None => false,
         };
-        let ends = self
-            .0
-            .get("exp")
-            .and_then(Value::as_f64)
-            .unwrap_or_default();
-        let party = self.text("azp");
-        if self.text("iss").as_deref() != Some(issuer) {
-            Err("the ID token is of another provider".into())
-        } else if !audience || party.is_some_and(|party| party != client) {
-            Err("the ID token is for another program".into())
-        } else if self.text("nonce").as_deref() != Some(nonce) {
-            Err("the ID token is the answer to another sign-in".into())
-        } else if (ends as u64) + SKEW_S < now_s {
-            Err("the ID token has ended; are the clocks right?".into())
+        let time = |name| {
+            let seconds = self.values.get(name).and_then(Value::as_f64);
+            seconds.unwrap_or_default() as u64
+        };
+        let subject = self.text("sub").unwrap_or_default();
+        let message = if self.text("iss") != Some(issuer) {
+            "the ID token is from another issuer"
+        } else if !is_audience || self.text("azp").is_some_and(|party| party != client) {
+            "the ID token is for another client"
+        } else if self.text("nonce") != Some(nonce) {
+            "the ID token belongs to another sign-in"
+        } else if time("exp").saturating_add(SKEW_S) < now_s {
+            "the ID token has expired; check the clocks of the node and the provider"
+        } else if time("nbf") > now_s + SKEW_S {
+            "the ID token is not valid yet; check the clocks of the node and the provider"
+        } else if !(1..=SUBJECT_MAX).contains(&subject.len()) {
+            "the ID token has no valid `sub` claim"
         } else {
-            Ok(())
+            return Ok(());
+        };
+        Err(SignInError::new(LoginFailure::InvalidToken, message))
+    }
+
+    /// Rejects an unverified email address and one outside of the allowed domains.
+    pub(super) fn check_email(&self, settings: &OidcSettings) -> Result<(), SignInError> {
+        if self.unverified_email().is_some() && !settings.ignore_unverified_email {
+            let message = "your email address is not verified; verify it at the identity provider and try again";
+            return Err(SignInError::new(LoginFailure::EmailUnverified, message));
         }
+        let domains = &settings.allowed_domains;
+        let is_allowed = |domain: &str| domains.iter().any(|one| one.eq_ignore_ascii_case(domain));
+        let address = self.email().and_then(|email| email.split_once('@'));
+        let is_in_domain = address.is_some_and(|(_, domain)| {
+            let needs_hosted_domain = self.text("iss") == Some(GOOGLE) && domain != "gmail.com";
+            is_allowed(domain) && (!needs_hosted_domain || self.text("hd").is_some())
+        });
+        if domains.is_empty() || is_in_domain {
+            return Ok(());
+        }
+        let message = "you have no verified email address in a domain that may sign in here; ask an administrator";
+        Err(SignInError::new(LoginFailure::DomainNotAllowed, message))
     }
 
-    pub(super) fn text(&self, name: &str) -> Option<String> {
-        self.0.get(name).and_then(Value::as_str).map(str::to_owned)
+    pub(super) fn text(&self, name: &str) -> Option<&str> {
+        let text = self.values.get(name).and_then(Value::as_str);
+        text.filter(|text| !text.is_empty())
     }
 
-    /// Returns a claim by its name, or by the names that lead there with dots between.
+    /// Returns the email address, unless the provider marks it as unverified.
+    pub(super) fn email(&self) -> Option<&str> {
+        self.text("email").filter(|_| !self.is_email_unverified)
+    }
+
+    fn unverified_email(&self) -> Option<&str> {
+        self.text("email").filter(|_| self.is_email_unverified)
+    }
+
+    /// Returns a claim by its name or by a dotted path.
     fn find(&self, name: &str) -> Option<&Value> {
-        self.0.get(name).or_else(|| {
+        self.values.get(name).or_else(|| {
             let mut names = name.split('.');
-            let first = self.0.get(names.next()?)?;
+            let first = self.values.get(names.next()?)?;
             names.try_fold(first, |value, name| value.get(name))
         })
     }
 
     pub(super) fn identity(&self) -> Identity {
         Identity {
-            issuer: self.text("iss").unwrap_or_default(),
-            subject: self.text("sub").unwrap_or_default(),
+            issuer: self.text("iss").unwrap_or_default().to_owned(),
+            subject: self.text("sub").unwrap_or_default().to_owned(),
         }
     }
 
-    /// Returns the highest role that their groups have.
-    pub(super) fn role(&self, settings: &Settings) -> Option<AccessRole> {
+    pub(super) fn group_role(&self, settings: &OidcSettings) -> GroupRole {
         let claim = settings.groups_claim.as_deref().unwrap_or("groups");
-        let groups: Vec<&str> = match self.find(claim) {
-            Some(Value::Array(all)) => all.iter().filter_map(Value::as_str).collect(),
-            Some(Value::String(text)) => text.split([',', ' ']).collect(),
-            _ => Vec::new(),
+        let groups: Option<Vec<&str>> = match self.find(claim) {
+            Some(Value::Array(all)) => Some(all.iter().filter_map(Value::as_str).collect()),
+            // One group. Splitting it would turn `not admins` into `admins`.
+            Some(Value::String(name)) => Some(vec![name]),
+            _ => None,
         };
-        let roles = groups.iter().filter_map(|group| {
-            // Some providers write groups as paths.
-            let plain = group.trim_start_matches('/');
-            settings
-                .roles
-                .get(*group)
-                .or_else(|| settings.roles.get(plain))
+        // Entra ID replaces a list that is too long with one of these markers.
+        let distributed = self.values.get("_claim_names");
+        let is_truncated = distributed.is_some_and(|names| names.get(claim).is_some())
+            || (claim == "groups" && flag(&self.values, "hasgroups") == Some(true));
+        let roles = groups.iter().flatten().filter_map(|group| {
+            // Keycloak writes groups as paths.
+            let plain = group.strip_prefix('/').unwrap_or(group);
+            let role = settings.roles.get(*group);
+            role.or_else(|| settings.roles.get(plain))
         });
-        roles.max().copied().or(settings.default_role)
+        GroupRole {
+            highest: roles.max().copied(),
+            is_complete: groups.is_some() && !is_truncated,
+        }
     }
 
-    /// Returns what they are called here, in the letters that names have.
+    /// Returns the name for a new account.
     pub(super) fn username(&self, claim: Option<&str>) -> Option<String> {
-        let usual = ["preferred_username", "email", "sub"];
-        let name = match claim {
-            Some(claim) => self.find(claim)?.as_str()?.to_owned(),
-            None => usual.into_iter().find_map(|name| self.text(name))?,
+        let of_claim = |claim: &str| {
+            let text = self.find(claim)?.as_str()?;
+            let unverified = self.unverified_email();
+            if unverified.is_some_and(|email| email.eq_ignore_ascii_case(text)) {
+                return None;
+            }
+            let lowercase = text.to_lowercase();
+            let letters = lowercase.chars().take(NAME_MAX).map(|c| match c {
+                'a'..='z' | '0'..='9' | '.' | '_' | '-' | '@' => c,
+                _ => '-',
+            });
+            Some(letters.collect::<String>()).filter(|name| is_username(name))
         };
-        let name = name.to_lowercase();
-        let letters = name.chars().take(NAME_MAX).map(|c| match c {
-            'a'..='z' | '0'..='9' | '.' | '_' | '-' | '@' => c,
-            _ => '-',
-        });
-        let name: String = letters.collect();
-        is_username(&name).then_some(name)
+        match claim {
+            Some(claim) => of_claim(claim),
+            None => ["preferred_username", "email", "sub"]
+                .into_iter()
+                .find_map(of_claim),
+        }
+    }
+}
+
+/// `xms_edov` is Entra ID's optional claim for an address whose domain owner is verified.
+fn marks_email_unverified(claims: &Map<String, Value>) -> bool {
+    let mut markers = ["email_verified", "xms_edov"].into_iter();
+    markers.any(|name| flag(claims, name) == Some(false))
+}
+
+/// Reads a boolean claim, which some providers send as a string or a number.
+fn flag(claims: &Map<String, Value>, name: &str) -> Option<bool> {
+    match claims.get(name)? {
+        Value::Null => None,
+        Value::Bool(value) => Some(*value),
+        Value::String(text) => Some(text.eq_ignore_ascii_case("true") || text == "1"),
+        other => Some(other.as_u64() == Some(1)),
     }
 }
 
@@ -130,27 +213,37 @@ mod tests {
     use super::*;
 
     fn claims(value: Value) -> Claims {
-        match value {
-            Value::Object(members) => Claims(members),
-            _ => Claims(Map::new()),
-        }
+        Claims::new(serde_json::from_value(value).unwrap())
+    }
+
+    fn settings() -> OidcSettings {
+        serde_json::from_value(json!({
+            "issuer_url": "https://i", "client_id": "us", "redirect_url": "https://h/api/auth/callback",
+            "groups_claim": "realm_access.roles", "roles": {"ops": "Editor", "chiefs": "Administrator"},
+            "allowed_domains": ["example.org"],
+        }))
+        .unwrap()
     }
 
     #[test]
-    fn only_what_was_said_to_us_now_counts() {
+    fn only_a_current_token_for_this_sign_in_is_accepted() {
         let good = json!({"iss": "i", "aud": ["x", "us"], "nonce": "n", "exp": 1_000, "sub": "s"});
         let check = |name: &str, value: Value| {
             let mut changed = good.clone();
             changed[name] = value;
             claims(changed).check("i", "us", "n", 1_050).is_ok()
         };
-        assert!(check("sub", json!("s")));
+        assert!(check("nbf", json!(1_100)));
         for (name, value) in [
             ("iss", json!("other")),
             ("aud", json!("other")),
             ("azp", json!("other")),
             ("nonce", json!("other")),
             ("exp", json!(900)),
+            ("exp", json!(null)),
+            ("nbf", json!(2_000)),
+            ("sub", json!("")),
+            ("sub", json!(null)),
         ] {
             assert!(!check(name, value), "{name}");
         }
@@ -158,18 +251,22 @@ mod tests {
 
     #[test]
     fn names_and_groups_are_read_as_providers_write_them() {
-        let settings: Settings = serde_json::from_value(json!({
-            "issuer_url": "https://i", "client_id": "us", "redirect_url": "https://h/api/auth/callback",
-            "groups_claim": "realm_access.roles", "roles": {"ops": "Editor", "chiefs": "Administrator"},
-        }))
-        .unwrap();
         let known = claims(json!({
             "preferred_username": "Ann Lee", "realm_access": {"roles": ["/ops", "else", "chiefs"]},
         }));
-        assert_eq!(known.role(&settings), Some(AccessRole::Administrator));
+        let role = known.group_role(&settings());
+        assert_eq!(role.highest, Some(AccessRole::Administrator));
         assert_eq!(known.username(None).as_deref(), Some("ann-lee"));
-        let unknown = claims(json!({"email": "Bob@Example.org"}));
-        assert_eq!(unknown.role(&settings), None);
+        let unknown = claims(json!({"preferred_username": "王伟", "email": "Bob@Example.org"}));
+        assert!(!unknown.group_role(&settings()).is_complete);
         assert_eq!(unknown.username(None).as_deref(), Some("bob@example.org"));
+    }
+
+    #[test]
+    fn a_personal_google_account_is_not_in_a_company_domain() {
+        let mut google = json!({"iss": GOOGLE, "email": "ann@example.org", "email_verified": true});
+        assert!(claims(google.clone()).check_email(&settings()).is_err());
+        google["hd"] = "example.org".into();
+        assert!(claims(google).check_email(&settings()).is_ok());
     }
 }

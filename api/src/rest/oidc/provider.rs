@@ -1,4 +1,4 @@
-//! What the provider is asked.
+//! Requests to the identity provider.
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use hermod_sdk::cause_of_request;
@@ -7,17 +7,24 @@ use serde::{Deserialize, de::DeserializeOwned};
 use serde_json::{Map, Value};
 use url::{Url, form_urlencoded::Serializer};
 
-use super::{Refusal, Settings, claims::Claims, is_safe};
+use super::{
+    LoginFailure, SignInError,
+    claims::Claims,
+    id_token,
+    settings::{OidcSettings, is_loopback, is_secure},
+};
 
-/// Bytes of an answer (I9).
-const ANSWER_BYTES: u64 = 1 << 20;
+/// Largest response, in bytes (I9).
+const RESPONSE_BYTES_MAX: usize = 1 << 20;
 
-/// What the provider says of itself.
+/// The provider's discovery document.
 #[derive(Deserialize)]
 pub(super) struct Provider {
     pub(super) issuer: String,
     authorization_endpoint: Url,
     token_endpoint: Url,
+    #[serde(default)]
+    jwks_uri: Option<Url>,
     #[serde(default)]
     userinfo_endpoint: Option<Url>,
     #[serde(default)]
@@ -25,35 +32,52 @@ pub(super) struct Provider {
 }
 
 #[derive(Deserialize)]
-struct Tokens {
+struct TokenResponse {
     id_token: String,
     #[serde(default)]
     access_token: Option<String>,
 }
 
 impl Provider {
-    /// Asks the provider where it is asked for what.
-    pub(super) async fn find(http: &Client, settings: &Settings) -> Result<Self, Refusal> {
+    /// Fetches and validates the discovery document.
+    pub(super) async fn discover(
+        http: &Client,
+        settings: &OidcSettings,
+    ) -> Result<Self, SignInError> {
         let issuer = settings.issuer_url.as_str().trim_end_matches('/');
         let url = format!("{issuer}/.well-known/openid-configuration");
-        let found: Self = read(http.get(url)).await?;
-        // Source: OpenID Connect Discovery 1.0, section 4.3
-        if found.issuer.trim_end_matches('/') != issuer {
-            let name = &found.issuer;
-            return Err(Refusal(format!(
-                "the provider calls itself `{name}`, and `issuer_url` is another"
-            )));
-        }
-        if !is_safe(&found.token_endpoint) {
-            return Err("the provider answers without TLS".into());
-        }
-        Ok(found)
+        let provider: Self = read(http.get(url), "discovery").await?;
+        provider.validate(&settings.issuer_url).map_err(failed)?;
+        Ok(provider)
     }
 
-    /// Returns where a browser signs in.
-    pub(super) fn ask(
+    fn validate(&self, issuer_url: &Url) -> Result<(), String> {
+        // Source: OpenID Connect Discovery 1.0, section 4.3
+        if self.issuer.trim_end_matches('/') != issuer_url.as_str().trim_end_matches('/') {
+            return Err(format!(
+                "the provider's issuer is `{}`, which differs from `issuer_url`",
+                self.issuer
+            ));
+        }
+        let optional = self.jwks_uri.iter().chain(&self.userinfo_endpoint);
+        let mut endpoints = optional.chain([&self.token_endpoint]);
+        if let Some(url) = endpoints.find(|url| !is_secure(url)) {
+            return Err(format!("the provider's endpoint `{url}` does not use TLS"));
+        }
+        // A development provider on this machine may go without keys, as it may without TLS.
+        let is_local = is_loopback(issuer_url) && is_loopback(&self.token_endpoint);
+        if self.jwks_uri.is_none() && !is_local {
+            let message =
+                "the provider publishes no `jwks_uri`, so its ID tokens cannot be verified";
+            return Err(message.to_owned());
+        }
+        Ok(())
+    }
+
+    /// Returns the URL at which a browser signs in.
+    pub(super) fn authorization_url(
         &self,
-        settings: &Settings,
+        settings: &OidcSettings,
         (state, nonce, challenge): (&str, &str, &str),
     ) -> Url {
         let usual = || ["openid", "profile", "email"].map(str::to_owned).to_vec();
@@ -71,46 +95,56 @@ impl Provider {
         url
     }
 
-    /// Exchanges a code for what the provider says of somebody.
+    /// Exchanges an authorization code for the user's claims, and verifies the ID token's signature.
     pub(super) async fn exchange(
         &self,
         http: &Client,
-        settings: &Settings,
+        settings: &OidcSettings,
         (code, verifier): (&str, &str),
-    ) -> Result<Claims, Refusal> {
-        let tokens: Tokens = read(self.request(http, settings, (code, verifier))).await?;
-        let mut claims = Claims::of_token(&tokens.id_token)?;
+    ) -> Result<Claims, SignInError> {
+        let request = self.token_request(http, settings, (code, verifier));
+        let tokens: TokenResponse = read(request, "token").await?;
+        let claims = if let Some(url) = &self.jwks_uri {
+            // Fetched for every sign-in, so a new key works at once and a withdrawn one stops working at once.
+            let keys = read(http.get(url.clone()), "JWKS").await?;
+            id_token::verify(&tokens.id_token, &keys)?
+        } else {
+            tracing::warn!(
+                issuer = self.issuer,
+                "the local identity provider publishes no `jwks_uri`; the ID token's signature is not verified"
+            );
+            id_token::read_unverified(&tokens.id_token)?
+        };
+        let mut claims = Claims::new(claims);
         if let (Some(url), Some(token)) = (&self.userinfo_endpoint, tokens.access_token) {
-            // Many providers say only here in which groups somebody is.
-            let request = http.get(url.clone());
-            let request = request.header(AUTHORIZATION, format!("Bearer {token}"));
-            let more: Map<String, Value> = read(request).await?;
+            // Many providers list groups only here.
+            let request = http.get(url.clone()).bearer_auth(token);
+            let more: Map<String, Value> = read(request, "userinfo").await?;
             claims.add(more)?;
         }
         Ok(claims)
     }
-}
 
-impl Provider {
-    fn request(
+    /// Identifies the client in exactly one place: Okta rejects a request with both a header and a `client_id` parameter.
+    fn token_request(
         &self,
         http: &Client,
-        settings: &Settings,
+        settings: &OidcSettings,
         (code, verifier): (&str, &str),
     ) -> RequestBuilder {
         let mut form = Serializer::new(String::new());
         form.append_pair("grant_type", "authorization_code")
             .append_pair("code", code)
             .append_pair("redirect_uri", settings.redirect_url.as_str())
-            .append_pair("code_verifier", verifier)
-            .append_pair("client_id", &settings.client_id);
+            .append_pair("code_verifier", verifier);
         let mut request = http.post(self.token_endpoint.clone());
         let methods = self.token_endpoint_auth_methods_supported.as_ref();
-        // Without a list there is one way. Source: OpenID Connect Discovery 1.0, section 3
+        // Basic is the default. Source: OpenID Connect Discovery 1.0, section 3
         let is_basic = methods.is_none_or(|all| all.iter().any(|one| one == "client_secret_basic"));
-        match &settings.client_secret {
+        let secret = settings.client_secret.as_deref();
+        match secret.filter(|secret| !secret.is_empty()) {
             Some(secret) if is_basic => {
-                // Source: RFC 6749, section 2.3.1: both are encoded as in a form first.
+                // Both parts are form-encoded first. Source: RFC 6749, section 2.3.1
                 let encoded = |text: &str| {
                     Serializer::new(String::new())
                         .append_key_only(text)
@@ -119,38 +153,71 @@ impl Provider {
                 let pair = format!("{}:{}", encoded(&settings.client_id), encoded(secret));
                 request = request.header(AUTHORIZATION, format!("Basic {}", STANDARD.encode(pair)));
             }
-            Some(secret) => {
-                form.append_pair("client_secret", secret);
+            secret => {
+                form.append_pair("client_id", &settings.client_id);
+                form.extend_pairs(secret.map(|secret| ("client_secret", secret)));
             }
-            None => {}
         }
         let request = request.header("content-type", "application/x-www-form-urlencoded");
         request.body(form.finish())
     }
 }
 
-async fn read<T: DeserializeOwned>(request: RequestBuilder) -> Result<T, Refusal> {
-    let answer = request.header("accept", "application/json").send().await;
-    let answer = answer.map_err(|error| {
+fn failed(message: String) -> SignInError {
+    SignInError::new(LoginFailure::ProviderError, message)
+}
+
+/// Sends a request and parses its response. The client's deadline covers the body too.
+async fn read<T: DeserializeOwned>(
+    request: RequestBuilder,
+    endpoint: &str,
+) -> Result<T, SignInError> {
+    let failure = |what: String| failed(format!("the provider's {endpoint} endpoint {what}"));
+    let unreachable = |error: reqwest::Error| {
         let cause = cause_of_request(&error.without_url());
-        format!("the provider does not answer: {cause}")
-    })?;
-    let status = answer.status();
-    if answer
-        .content_length()
-        .is_some_and(|bytes| bytes > ANSWER_BYTES)
-    {
-        return Err("the provider's answer is too long".into());
+        failure(format!("is unreachable: {cause}"))
+    };
+    let response = request.header("accept", "application/json").send().await;
+    let mut response = response.map_err(unreachable)?;
+    let (status, mut body) = (response.status(), Vec::new());
+    while let Some(chunk) = response.chunk().await.map_err(unreachable)? {
+        if body.len() + chunk.len() > RESPONSE_BYTES_MAX {
+            return Err(failure("returned more than 1 MiB".to_owned()));
+        }
+        body.extend_from_slice(&chunk);
     }
-    let body = answer.bytes().await.map_err(reqwest::Error::without_url)?;
     if !status.is_success() {
-        let said: Value = serde_json::from_slice(&body).unwrap_or_default();
-        let error = said
-            .get("error")
-            .and_then(Value::as_str)
-            .unwrap_or_default();
-        return Err(Refusal(format!("the provider answers {status} {error}")));
+        let body: Value = serde_json::from_slice(&body).unwrap_or_default();
+        let error = body["error"].as_str().unwrap_or_default();
+        return Err(failure(format!("returned {status} {error}")));
     }
-    let read = serde_json::from_slice(&body);
-    read.map_err(|error| Refusal(format!("the provider's answer is not readable: {error}")))
+    serde_json::from_slice(&body)
+        .map_err(|error| failure(format!("returned an invalid response: {error}")))
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn i10_a_remote_provider_needs_keys_and_tls() {
+        let issuer = "https://id.example.org";
+        let validate = |name: &str, value: Value| {
+            let mut document = json!({
+                "issuer": issuer, "authorization_endpoint": "https://id.example.org/auth",
+                "token_endpoint": "https://id.example.org/token", "jwks_uri": "https://id.example.org/keys",
+            });
+            document[name] = value;
+            let provider: Provider = serde_json::from_value(document).unwrap();
+            provider.validate(&issuer.parse().unwrap())
+        };
+        assert_eq!(validate("userinfo_endpoint", Value::Null), Ok(()));
+        assert!(validate("jwks_uri", Value::Null).is_err());
+        for name in ["issuer", "token_endpoint", "jwks_uri", "userinfo_endpoint"] {
+            let plain = json!("http://id.example.org");
+            assert!(validate(name, plain).is_err(), "{name}");
+        }
+    }
 }

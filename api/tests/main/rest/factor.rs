@@ -12,7 +12,7 @@ fn app(secret: &Value) -> Totp {
 }
 
 /// Gives somebody a second factor; returns the app, the second that its last code was of, and the spare codes.
-async fn armed(desk: &Desk, who: &Visitor) -> (Totp, u64, Vec<String>) {
+pub(super) async fn armed(desk: &Desk, who: &Visitor) -> (Totp, u64, Vec<String>) {
     let proof = json!({"password": PASSWORD});
     let offer = desk.post(who, "/api/me/second-factor", &proof).await;
     assert_eq!(offer.status, 201, "{}", offer.json());
@@ -137,4 +137,17 @@ async fn the_setting_of_a_provider_is_checked_before_it_is_kept() {
     );
     let setup = desk.get(&Visitor::nobody(), "/api/setup").await;
     assert_eq!(setup.json()["sign_in_with"], "id.example");
+}
+
+#[tokio::test]
+async fn recovering_an_administrator_removes_the_second_factor_and_the_sessions() {
+    let (desk, ann) = Desk::administered().await;
+    armed(&desk, &ann).await;
+    assert_eq!(log_in(&desk, None).await, 401);
+    let hash = hermod_api::hash_password("ann", PASSWORD).unwrap();
+    let audit = super::platform::audit();
+    let recovered = desk.registry.recover_administrator("ann", hash, &audit);
+    recovered.await.unwrap();
+    assert_eq!(desk.get(&ann, "/api/me").await.status, 401);
+    assert_eq!(log_in(&desk, None).await, 200);
 }

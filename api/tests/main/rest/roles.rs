@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use super::desk::{Desk, REGISTRATION, Visitor};
 
 /// Returns every operation of the document: method, path with its names filled, and the operation.
-fn operations() -> Vec<(String, String, Value)> {
+pub(super) fn operations() -> Vec<(String, String, Value)> {
     let document = hermod_api::openapi();
     let mut all = Vec::new();
     let paths = document["paths"].as_object().unwrap().iter();

@@ -1,0 +1,272 @@
+//! Audit entries for failed logins.
+//!
+//! Anybody can cause them, and a full audit log blocks every administrative change, so they are rate-limited and capped (I9).
+
+use std::{
+    collections::HashMap,
+    sync::{Mutex, MutexGuard, PoisonError},
+    time::{Duration, Instant},
+};
+
+use hermod_storage::{
+    EntryDraft, EntryQuery, Kind,
+    limits::{ENTRIES_MAX, PAGE_MAX},
+    registry::{self, Identity, Registry},
+};
+use tokio::time::{sleep, timeout};
+
+use super::{Shared, call::Call};
+
+const ACTION: &str = "user.login_failed";
+
+/// Recorded as the user when no account matches. Not a valid user name; an empty one would mean the node itself.
+const UNKNOWN_USER: &str = "(unknown)";
+
+/// The period that the rate limits apply to.
+const WINDOW: Duration = Duration::from_hours(1);
+
+/// Entries per window for one account and reason. Attempts that match no account count as one account.
+const PER_REASON_MAX: u32 = 20;
+
+/// The same for attempts during a lockout, which add little information.
+const LOCKED_OUT_MAX: u32 = 3;
+
+/// Entries per window for all existing accounts together.
+const ACCOUNTS_MAX: u32 = 200;
+
+/// Failed logins in the whole audit log: a tenth of its capacity.
+const STORED_MAX: usize = PAGE_MAX;
+
+/// Capacity of the audit log that failed logins never use.
+const RESERVED_ENTRIES: u64 = ENTRIES_MAX / 10;
+
+/// How long a response waits for its entry.
+const WRITE_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// Why a login failed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub(super) enum LoginFailure {
+    UnknownUser,
+    WrongPassword,
+    WrongSecondFactor,
+    AccountDisabled,
+    LockedOut,
+    /// The callback belongs to no sign-in that this browser started.
+    InvalidState,
+    /// The identity provider is unreachable or returned an error.
+    ProviderError,
+    InvalidToken,
+    EmailUnverified,
+    DomainNotAllowed,
+    NoRole,
+    /// The user name is missing, or belongs to another account.
+    NameUnavailable,
+    /// The node could not read its settings or write to its store.
+    InternalError,
+}
+
+impl LoginFailure {
+    fn as_str(self) -> &'static str {
+        match self {
+            Self::UnknownUser => "unknown_user",
+            Self::WrongPassword => "wrong_password",
+            Self::WrongSecondFactor => "wrong_second_factor",
+            Self::AccountDisabled => "account_disabled",
+            Self::LockedOut => "locked_out",
+            Self::InvalidState => "invalid_state",
+            Self::ProviderError => "provider_error",
+            Self::InvalidToken => "invalid_token",
+            Self::EmailUnverified => "email_unverified",
+            Self::DomainNotAllowed => "domain_not_allowed",
+            Self::NoRole => "no_role",
+            Self::NameUnavailable => "name_unavailable",
+            Self::InternalError => "internal_error",
+        }
+    }
+}
+
+/// A failed login.
+pub(super) struct FailedLogin<'a> {
+    /// `password` or `oidc`.
+    pub(super) method: &'static str,
+    pub(super) reason: LoginFailure,
+    /// The name of an existing account. I10: never what was typed, which may be a password in the wrong field.
+    pub(super) account: Option<&'a str>,
+    /// The subject of a verified ID token.
+    pub(super) identity: Option<&'a Identity>,
+}
+
+impl<'a> FailedLogin<'a> {
+    pub(super) fn password(reason: LoginFailure, account: Option<&'a str>) -> Self {
+        Self {
+            method: "password",
+            reason,
+            account,
+            identity: None,
+        }
+    }
+}
+
+/// This node's rate limit for the entries.
+#[derive(Default)]
+pub(super) struct LoginAudit(Mutex<RateLimit>);
+
+impl LoginAudit {
+    fn lock(&self) -> MutexGuard<'_, RateLimit> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+#[derive(Default)]
+struct RateLimit {
+    window_end: Option<Instant>,
+    /// Bounded, because a key is added only together with an entry.
+    recorded: HashMap<(Option<String>, LoginFailure), u32>,
+    recorded_for_accounts: u32,
+    /// Failures without an entry since the last entry.
+    suppressed: u64,
+    last_write_time: Duration,
+}
+
+/// Permission to write one entry.
+#[derive(Debug, PartialEq, Eq)]
+struct EntryPermit {
+    suppressed_before: u64,
+    /// Whether further failures like this one get no entry in this window.
+    is_last: bool,
+}
+
+impl RateLimit {
+    fn admit(
+        &mut self,
+        now: Instant,
+        account: Option<&str>,
+        reason: LoginFailure,
+    ) -> Option<EntryPermit> {
+        if self.window_end.is_none_or(|end| end <= now) {
+            self.window_end = Some(now + WINDOW);
+            self.recorded.clear();
+            self.recorded_for_accounts = 0;
+        }
+        let limit = match reason {
+            LoginFailure::LockedOut => LOCKED_OUT_MAX,
+            _ => PER_REASON_MAX,
+        };
+        let key = (account.map(str::to_owned), reason);
+        let mut left = limit - self.recorded.get(&key).copied().unwrap_or_default();
+        if account.is_some() {
+            left = left.min(ACCOUNTS_MAX - self.recorded_for_accounts);
+        }
+        if left == 0 {
+            self.suppressed += 1;
+            return None;
+        }
+        *self.recorded.entry(key).or_default() += 1;
+        self.recorded_for_accounts += u32::from(account.is_some());
+        Some(EntryPermit {
+            suppressed_before: std::mem::take(&mut self.suppressed),
+            is_last: left == 1,
+        })
+    }
+}
+
+/// Logs a failed login and, within the limits, writes its audit entry. Errors do not change the response.
+pub(super) async fn record(shared: &Shared, call: &Call, failed: FailedLogin<'_>) {
+    let (started, limit) = (Instant::now(), &shared.login_audit);
+    let permit = limit.lock().admit(started, failed.account, failed.reason);
+    let (user, reason) = (failed.account.unwrap_or(UNKNOWN_USER), failed.reason);
+    // Nothing else limits these two, so they are logged only along with an entry.
+    let is_unlimited = matches!(reason, LoginFailure::LockedOut | LoginFailure::InvalidState);
+    if permit.is_some() || !is_unlimited {
+        tracing::warn!(address = %call.address, user, reason = reason.as_str(), "a login has failed");
+    }
+    let Some(permit) = permit else {
+        // Takes as long as a write, or the response time would tell existing accounts from unknown names.
+        let pause = limit.lock().last_write_time;
+        return sleep(pause).await;
+    };
+    let mut audit = call
+        .audit(ACTION)
+        .with("method", failed.method)
+        .with("reason", reason.as_str());
+    audit.user = user.into();
+    if let Some(identity) = failed.identity {
+        audit = audit
+            .with("issuer", identity.issuer.as_str())
+            .with("subject", identity.subject.as_str());
+    }
+    if permit.suppressed_before > 0 {
+        audit = audit.with("suppressed_before", permit.suppressed_before);
+    }
+    if permit.is_last {
+        audit = audit.with("rate_limited", true);
+    }
+    let entry = audit.draft_of(Kind::User.as_str(), failed.account.unwrap_or_default());
+    let written = timeout(WRITE_TIMEOUT, write(&shared.registry, entry)).await;
+    limit.lock().last_write_time = started.elapsed();
+    match written {
+        Ok(Ok(())) => {}
+        Ok(Err(error)) => tracing::error!(%error, "cannot audit a failed login"),
+        Err(_) => tracing::error!("cannot audit a failed login: the metadata store timed out"),
+    }
+}
+
+async fn write(registry: &Registry, entry: EntryDraft) -> Result<(), registry::Error> {
+    let total = registry.store().health().entries;
+    let query = EntryQuery {
+        action: Some(ACTION.into()),
+        limit: STORED_MAX,
+        ..EntryQuery::default()
+    };
+    let is_exhausted = total >= ENTRIES_MAX - RESERVED_ENTRIES
+        || (total >= STORED_MAX as u64 && registry.entries(&query).await?.len() >= STORED_MAX);
+    if is_exhausted {
+        let reason = "the audit log has no capacity left for failed logins; trim it with `POST /api/audit/trim`";
+        let reason = reason.to_owned();
+        return Err(registry::Error::Denied { reason });
+    }
+    registry.record(entry).await.map(drop)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use hermod_storage::{Memory, Transaction, registry::Audit};
+
+    use super::*;
+
+    #[test]
+    fn i9_a_flood_is_counted_and_hides_no_other_account() {
+        let (mut limit, now) = (RateLimit::default(), Instant::now());
+        let permits: Vec<_> = (0..1_000)
+            .filter_map(|_| limit.admit(now, None, LoginFailure::UnknownUser))
+            .collect();
+        assert_eq!(permits.len(), PER_REASON_MAX as usize);
+        assert!(permits.last().unwrap().is_last && !permits[0].is_last);
+        let ann = limit.admit(now, Some("ann"), LoginFailure::WrongPassword);
+        assert_eq!(ann.unwrap().suppressed_before, 980);
+
+        for number in 0..1_000 {
+            limit.admit(now, Some(&number.to_string()), LoginFailure::WrongPassword);
+        }
+        assert_eq!(limit.recorded.len(), ACCOUNTS_MAX as usize + 1);
+        let later = limit.admit(now + WINDOW, None, LoginFailure::UnknownUser);
+        assert_eq!(later.unwrap().suppressed_before, 801);
+    }
+
+    #[tokio::test]
+    async fn i9_failed_logins_never_fill_the_audit_log() {
+        let registry = Registry::new(Arc::new(Memory::new()));
+        let entry = Audit::of_node(ACTION).draft_of("user", "");
+        for _ in 0..STORED_MAX / 100 {
+            let entries = std::iter::repeat_n(entry.clone(), 100);
+            let transaction = entries.fold(Transaction::new(), Transaction::record);
+            registry.commit(transaction).await.unwrap();
+        }
+        assert!(write(&registry, entry.clone()).await.is_err());
+        let trim = Audit::of_node("audit.trim");
+        registry.trim_journal(1, &trim).await.unwrap();
+        write(&registry, entry).await.unwrap();
+    }
+}

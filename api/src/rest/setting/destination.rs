@@ -1,0 +1,87 @@
+//! I10: a secret in a setting is sent only to the address it was saved for.
+//!
+//! Webhook URLs need no rule: each is a secret and its own address.
+
+use hermod_alerts::NOTIFICATION;
+use serde_json::Value;
+
+use crate::{
+    platform::ProblemAt,
+    problem::Problem,
+    rest::{failure::invalid, oidc},
+};
+
+/// A secret, and the keys of its setting that decide where and how it is sent.
+struct SecretBinding {
+    setting: &'static str,
+    secret: &'static str,
+    destination: &'static [&'static str],
+    /// Without this key the secret is sent nowhere.
+    enabled_by: Option<&'static str>,
+}
+
+const BINDINGS: [SecretBinding; 3] = [
+    SecretBinding {
+        setting: NOTIFICATION,
+        secret: "smtp_password",
+        destination: &["smtp_host", "smtp_port", "smtp_ssl"],
+        enabled_by: Some("smtp_host"),
+    },
+    SecretBinding {
+        setting: NOTIFICATION,
+        secret: "telegram_token",
+        destination: &["telegram_api_url"],
+        enabled_by: None,
+    },
+    SecretBinding {
+        setting: oidc::SETTING,
+        secret: "client_secret",
+        destination: &["issuer_url"],
+        enabled_by: None,
+    },
+];
+
+/// Rejects a change that keeps a stored secret and changes its destination.
+///
+/// `requested` is the value as the client sent it; `after` is the same with its placeholders filled in from `before`.
+pub(super) fn check(
+    setting: &str,
+    before: &Value,
+    after: &Value,
+    requested: &Value,
+) -> Result<(), Problem> {
+    let bindings = BINDINGS.iter().filter(|binding| binding.setting == setting);
+    let problems = bindings.filter_map(|binding| {
+        let secret = binding.secret;
+        let is_kept =
+            requested[secret].get("$secret").is_some() && normalized(&before[secret]).is_some();
+        let is_sent = binding
+            .enabled_by
+            .is_none_or(|key| normalized(&after[key]).is_some());
+        let mut keys = binding.destination.iter().copied();
+        let changed = keys.find(|key| normalized(&before[*key]) != normalized(&after[*key]))?;
+        (is_kept && is_sent).then(|| ProblemAt {
+            pointer: format!("/value/{secret}"),
+            message: format!(
+                "`{changed}` has changed, so enter `{secret}` again: a stored secret is sent only to the address it was saved for"
+            ),
+            warning: false,
+        })
+    });
+    let problems: Vec<_> = problems.collect();
+    if problems.is_empty() {
+        Ok(())
+    } else {
+        Err(invalid(problems))
+    }
+}
+
+/// Returns a value as text, so that `587` equals `"587"`; `None` for the ways of leaving it unset.
+fn normalized(value: &Value) -> Option<String> {
+    let text = match value {
+        Value::Null | Value::Bool(false) => return None,
+        Value::String(text) => text.trim().trim_end_matches('/').to_owned(),
+        other => other.to_string(),
+    };
+    (!text.is_empty()).then_some(text)
+}
