@@ -5,9 +5,11 @@
 
 mod client;
 mod listener;
+mod pending_recovery;
 mod place;
 mod protocol;
 
 pub(crate) use client::{ask_node, runtime};
 pub(crate) use listener::{Control, Respondent};
+pub(crate) use pending_recovery::PendingRecovery;
 pub(crate) use protocol::Request;

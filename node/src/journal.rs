@@ -14,7 +14,10 @@ use std::{
 };
 
 use hermod_api::Code;
-use hermod_storage::{EntryDraft, Transaction, registry::Registry};
+use hermod_storage::{
+    EntryDraft, Transaction,
+    registry::{Audit, Registry},
+};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 
@@ -99,10 +102,7 @@ impl<'a> Journal<'a> {
             entity_id: id.to_owned(),
             details: details.as_object().cloned().unwrap_or_default(),
         };
-        let from = match self.place {
-            Place::Directory(_) => "data directory",
-            _ => "control.sock",
-        };
+        let from = self.address();
         entry.details.insert("address".to_owned(), from.into());
         entry.details.insert("uid".to_owned(), self.person.into());
         match self.place {
@@ -122,6 +122,23 @@ impl<'a> Journal<'a> {
                 })
             }
             Place::Directory(_) | Place::Nowhere => Ok(()),
+        }
+    }
+
+    /// Begins the audit entry of a change that commits it in its own transaction.
+    pub(crate) fn audit(&self, action: &'static str) -> Audit {
+        let audit = Audit {
+            user: self.user().into(),
+            address: self.address().to_owned(),
+            ..Audit::of_node(action)
+        };
+        audit.with("uid", self.person)
+    }
+
+    fn address(&self) -> &'static str {
+        match self.place {
+            Place::Directory(_) => "data directory",
+            _ => "control.sock",
         }
     }
 

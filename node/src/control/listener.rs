@@ -27,6 +27,9 @@ const REQUESTS_MAX: usize = 8;
 pub(crate) trait Respondent: Send + Sync {
     /// Answers a user of this machine.
     async fn answer(&self, person: u32, request: Request) -> Result<Value, Failure>;
+
+    /// Carries out what was requested while the node was stopped.
+    async fn catch_up(&self) {}
 }
 
 /// The node's end of the socket.
@@ -61,6 +64,8 @@ impl Control {
     /// Answers requests until `stop` is cancelled.
     pub(crate) async fn run(self, respondent: Arc<dyn Respondent>, stop: CancellationToken) {
         let mut requests = JoinSet::new();
+        let starting = respondent.clone();
+        requests.spawn(async move { starting.catch_up().await });
         let places = Arc::new(Semaphore::new(REQUESTS_MAX));
         loop {
             let place = tokio::select! {

@@ -33,6 +33,9 @@ pub(crate) enum Request {
         user: String,
         /// The password.
         password: String,
+        /// Whether to reset or add the administrator if the platform is already set up.
+        #[serde(default)]
+        recover: bool,
     },
     /// Make a new setup link.
     RenewSetup,

@@ -1,5 +1,7 @@
 //! The node as its control socket sees it: who may open the data directory may ask.
 
+mod administrator;
+
 use std::{
     fs::File,
     os::unix::fs::OpenOptionsExt as _,
@@ -68,7 +70,14 @@ impl Respondent for SocketView {
                 let is_elsewhere = self.core.is_elsewhere(&question).await;
                 dead_letters::answer(&self.core.letters, is_elsewhere, &journal, question).await
             }
-            Request::SetUp { user, password } => self.set_up(&user, Secret::new(password)).await,
+            Request::SetUp {
+                user,
+                password,
+                recover,
+            } => {
+                let password = Secret::new(password);
+                self.set_up(&journal, &user, &password, recover).await
+            }
             Request::RenewSetup => self.renew_setup().await,
             Request::Cluster => self.cluster().await,
             Request::RemoveNode { name } => {
@@ -120,6 +129,10 @@ impl Respondent for SocketView {
             Request::ReleaseBacklog { stream } => self.release_backlog(&stream).await,
         }
     }
+
+    async fn catch_up(&self) {
+        self.apply_pending_recovery().await;
+    }
 }
 
 impl SocketView {
@@ -132,16 +145,6 @@ impl SocketView {
         }
     }
 
-    /// Makes the first administrator.
-    async fn set_up(&self, user: &str, password: Secret) -> Result<Value, Failure> {
-        let text = password
-            .resolve()
-            .map_err(|error| Failure::new(Code::Configuration, error))?;
-        let made = hermod_api::make_first_administrator(self.core.registry(), user, &text).await;
-        made.map_err(|error| Failure::new(Code::Configuration, error))?;
-        Ok(json!({"user": user}))
-    }
-
     /// Makes a new setup link.
     async fn renew_setup(&self) -> Result<Value, Failure> {
         let offer = hermod_api::offer_setup(self.core.registry(), true).await;
@@ -150,7 +153,8 @@ impl SocketView {
             SetupOffer::Done => Err(Failure::new(
                 Code::Configuration,
                 "the platform has an administrator already",
-            )),
+            )
+            .with_hint(administrator::RECOVERY_HINT)),
             SetupOffer::Pending { until_ms } => Ok(json!({"until_ms": until_ms})),
         }
     }

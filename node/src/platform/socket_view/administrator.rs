@@ -1,0 +1,121 @@
+//! `hermod setup` on the node: creates the first administrator, or restores an administrator's access.
+
+use std::time::Duration;
+
+use hermod_api::{Code, FirstError};
+use hermod_sdk::Secret;
+use hermod_storage::{
+    Kind,
+    registry::{self, AdministratorRecovery},
+};
+use serde_json::{Value, json};
+use tokio::time::sleep;
+
+use super::SocketView;
+use crate::{control::PendingRecovery, failure::Failure, journal::Journal};
+
+/// What to do when the platform is already set up.
+pub(super) const RECOVERY_HINT: &str =
+    "to reset an administrator's password, run `hermod setup --user NAME`";
+
+/// Interval between checks whether the starting node has the store key.
+const KEY_POLL: Duration = Duration::from_millis(5);
+
+/// Pause before a pending recovery is retried while the store is unavailable.
+const RETRY_PAUSE: Duration = Duration::from_secs(1);
+
+impl SocketView {
+    /// Creates the first administrator. With `recover`, resets or adds one on a platform that is already set up.
+    pub(super) async fn set_up(
+        &self,
+        journal: &Journal<'_>,
+        user: &str,
+        password: &Secret,
+        recover: bool,
+    ) -> Result<Value, Failure> {
+        let password = password.resolve();
+        let password = &password.map_err(|error| Failure::new(Code::Configuration, error))?;
+        let registry = self.core.registry();
+        match hermod_api::make_first_administrator(registry, user, password).await {
+            Ok(()) => return Ok(json!({"user": user})),
+            Err(FirstError::Registry(registry::Error::SetUp)) if recover => {}
+            Err(error @ FirstError::Registry(registry::Error::SetUp)) => {
+                let message = format!("{error}; {RECOVERY_HINT}");
+                return Err(Failure::new(Code::Configuration, message));
+            }
+            Err(error) => return Err(Failure::new(Code::Configuration, error)),
+        }
+        let hash = hermod_api::hash_password(user, password);
+        let hash = hash.map_err(|error| Failure::new(Code::Configuration, error))?;
+        let audit = journal.audit(PendingRecovery::ACTION);
+        let outcome = registry.recover_administrator(user, hash, &audit).await;
+        let outcome = outcome.map_err(|error| match error {
+            registry::Error::Denied { .. } => Failure::new(Code::Configuration, error),
+            _ => Failure::new(Code::Store, error),
+        })?;
+        tracing::warn!(user, by = %audit.user, ?outcome, "administrator access recovered");
+        Ok(json!({"user": user, "reset": outcome == AdministratorRecovery::Reset}))
+    }
+
+    /// Applies a recovery that was requested while the node was stopped.
+    pub(super) async fn apply_pending_recovery(&self) {
+        if !PendingRecovery::exists(&self.directory) {
+            return;
+        }
+        let key = loop {
+            match self.core.key.get() {
+                Some(key) => break key,
+                None => sleep(KEY_POLL).await,
+            }
+        };
+        let applied = match PendingRecovery::load(&self.directory, key) {
+            Ok(pending) => self.apply(&pending).await,
+            Err(reason) => Err(reason),
+        };
+        if let Err(reason) = applied {
+            tracing::error!(
+                reason,
+                "the pending administrator recovery was discarded; run `hermod setup --user NAME` again"
+            );
+        }
+        if let Err(error) = PendingRecovery::remove(&self.directory) {
+            tracing::error!(%error, "cannot remove the pending administrator recovery from the data directory");
+        }
+    }
+
+    async fn apply(&self, pending: &PendingRecovery) -> Result<(), String> {
+        let (user, audit) = (pending.user.as_str(), pending.audit());
+        loop {
+            match self.apply_once(pending, &audit).await {
+                Ok(outcome) => {
+                    tracing::warn!(user, by = %audit.user, ?outcome, "administrator access recovered");
+                    return Ok(());
+                }
+                Err(registry::Error::Store(_) | registry::Error::Conflict { .. }) => {
+                    sleep(RETRY_PAUSE).await;
+                }
+                Err(error) => return Err(error.to_string()),
+            }
+        }
+    }
+
+    async fn apply_once(
+        &self,
+        pending: &PendingRecovery,
+        audit: &registry::Audit,
+    ) -> Result<AdministratorRecovery, registry::Error> {
+        let registry = self.core.registry();
+        let current = registry.latest(Kind::User, &pending.user).await?;
+        let changed_ms =
+            current.and_then(|user| user.document.get("password_changed_ms")?.as_u64());
+        // Other members may have been running meanwhile, or this one crashed after it applied the request.
+        if changed_ms.is_some_and(|changed_ms| changed_ms > pending.requested_ms) {
+            let reason = "the password has been changed since the request".to_owned();
+            return Err(registry::Error::Denied { reason });
+        }
+        let password = pending.password.clone();
+        registry
+            .recover_administrator(&pending.user, password, audit)
+            .await
+    }
+}
