@@ -19,6 +19,7 @@ import { Failure } from "../parts/Failure";
 import { Loading } from "../parts/Loaded";
 import { peopleSearch } from "../pages/people/search";
 import { settingsSearch } from "../pages/settings/search";
+import { returnPath } from "./returnPath";
 import { meQuery, setupQuery } from "./session";
 import { Shell } from "./Shell";
 
@@ -46,7 +47,7 @@ const login = createRoute({
     const to = text(search["to"]);
     return {
       // Only a path of ours: whoever logs in must not be sent elsewhere. Named even when absent, or the router keeps it.
-      to: to?.startsWith("/") && !to.startsWith("//") ? to : undefined,
+      to: returnPath(to),
       expired: search["expired"] ? true : undefined,
       refused: text(search["refused"]),
     };
