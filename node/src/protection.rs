@@ -15,11 +15,12 @@ use crate::{
 const DATA_DIRECTORIES: [&str; 2] = ["log", "store"];
 
 /// The other entries of the data directory, each with its sidecars and temporary files.
-const DATA_FILES: [&str; 16] = [
+const DATA_FILES: [&str; 17] = [
     "FORMAT",
     "LOCK",
     "NODE",
     "STORE",
+    "administrator.pending",
     "control.sock",
     database::FILE,
     "hermod.db",
