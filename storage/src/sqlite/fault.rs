@@ -28,6 +28,11 @@ pub(super) fn is_busy(error: &Error) -> bool {
     matches!(primary(error), Some(code::BUSY | code::LOCKED))
 }
 
+/// Returns whether the disk has no space for a write.
+pub(super) fn is_disk_full(error: &Error) -> bool {
+    primary(error) == Some(code::FULL)
+}
+
 /// Returns whether the file's content is not what SQLite wrote.
 pub(super) fn is_damage(error: &Error) -> bool {
     matches!(primary(error), Some(code::CORRUPT | code::NOTADB))

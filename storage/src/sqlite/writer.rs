@@ -115,6 +115,9 @@ impl Writer {
             Undone::Before(error) => (error, false),
             Undone::AtCommit(error) => (error, true),
         };
+        if fault::is_disk_full(&error) {
+            self.recycle_log().await;
+        }
         let error = fault::explain(error, "written");
         if error.kind() != StoreErrorKind::Stopped {
             self.shared.set_blocked(Some(error.to_string()));
@@ -129,6 +132,19 @@ impl Writer {
             StoreErrorKind::Stopped
         };
         refuse(batch, kind, &error.to_string());
+    }
+
+    /// I8: after a checkpoint the next transaction reuses the write-ahead log from its start, so leases are renewed without new
+    /// disk space. SQLite by itself checkpoints only once the log has grown to 1,000 pages.
+    async fn recycle_log(&mut self) {
+        let checkpoint = sqlx::query("PRAGMA wal_checkpoint(PASSIVE)");
+        if let Err(error) = checkpoint.execute(&mut self.connection).await {
+            let error = fault::explain(error, "written");
+            // I7: as after any other failed write or sync.
+            if error.kind() == StoreErrorKind::Stopped {
+                self.shared.stop(&error);
+            }
+        }
     }
 
     /// Takes the database's one right to write. Who has waited too long for it is told so.
