@@ -153,6 +153,11 @@ pub trait Node: Send + Sync + 'static {
         None
     }
 
+    /// Returns the state of the leases for `/readyz`, and may ask the store for it.
+    fn check_leases(&self) -> impl Future<Output = Option<LeaseState>> + Send {
+        async { self.leases() }
+    }
+
     /// Returns whether the node is about to end: it delivers what it has and takes nothing more.
     fn is_stopping(&self) -> bool {
         false
@@ -163,4 +168,9 @@ pub trait Node: Send + Sync + 'static {
 
     /// Returns all metrics in Prometheus' text format.
     fn metrics(&self) -> String;
+
+    /// Returns the same together with the metrics of remote workers.
+    fn metrics_with_workers(&self) -> impl Future<Output = String> + Send {
+        async { self.metrics() }
+    }
 }

@@ -2,6 +2,7 @@
 
 mod cluster;
 mod connector;
+mod database;
 mod dead_letter;
 mod discovery;
 pub mod extended;
@@ -24,6 +25,7 @@ use std::{path::Path, time::Duration};
 
 pub use cluster::{Backlog, Cluster, DiskSpace, Member};
 pub use connector::{Connector, Direction, Probe};
+pub use database::{DatabaseChange, DatabaseEffect};
 pub use dead_letter::{
     Changed, DeadLetter, DeadLetterPage, DeadLetterQuery, LetterGroup, LetterGroups, LetterOrigin,
     NodeAnswer, Replay, ReplayOf, Selection,
@@ -134,6 +136,29 @@ pub trait Platform: Send + Sync + 'static {
 
     /// Describes the metadata store.
     fn database(&self) -> Database;
+
+    /// Returns the saved database configuration, if it waits for a restart.
+    fn pending_database(&self) -> Option<DatabaseChange> {
+        None
+    }
+
+    /// Connects to a database, and says what [saving](Self::save_database) its configuration would do.
+    ///
+    /// # Errors
+    /// [`ErrorKind::Invalid`] if it cannot be reached or used, [`ErrorKind::Conflict`] if the existing state cannot move there.
+    async fn test_database(&self, _wanted: &Database) -> Result<DatabaseChange, Error> {
+        let message = "the database of this node cannot be changed over the API";
+        Err(Error::new(ErrorKind::Invalid, message))
+    }
+
+    /// Tests a database configuration and saves it for the next start.
+    ///
+    /// # Errors
+    /// As [`test_database`](Self::test_database).
+    async fn save_database(&self, _wanted: &Database) -> Result<DatabaseChange, Error> {
+        let message = "the database of this node cannot be changed over the API";
+        Err(Error::new(ErrorKind::Invalid, message))
+    }
 
     /// Returns every connector, sources first. It is asked with every source and sink that is read or written.
     fn connectors(&self) -> &[Connector];

@@ -7,7 +7,7 @@ use std::{
 
 use axum::{Router, body::Body, extract::State, http::Request, routing::get};
 use hermod_storage::registry::WORKER_TTL_MS;
-use hyper::{Response, StatusCode};
+use hyper::{Response, StatusCode, Uri};
 use prometheus::{HistogramOpts, HistogramVec, IntGaugeVec, Opts};
 use serde_json::{Map, Value, json};
 
@@ -148,12 +148,13 @@ async fn readyz<N: Node>(State(shared): State<Shared<N>>) -> Response<Body> {
 
     let mut checks = json!({"db": db, "registry": registry, "workers": workers});
     let mut leases_ok = true;
-    if let Some(leases) = shared.node.leases() {
+    let started = Instant::now();
+    if let Some(leases) = shared.node.check_leases().await {
         leases_ok = leases.renewed || !leases.required;
         let fields = json!({"owned": leases.owned, "required": leases.required});
         checks["leases"] = shared
             .probes
-            .entry("leases", leases.renewed, Duration::ZERO, fields);
+            .entry("leases", leases.renewed, started.elapsed(), fields);
     }
     // Log and store gate in v1, and the leases where that is asked for. A node that ends is sent nothing more.
     let ok = db_ok && leases_ok && !is_stopping;
@@ -171,8 +172,14 @@ async fn readyz<N: Node>(State(shared): State<Shared<N>>) -> Response<Body> {
     answer(status, "application/json", body.to_string())
 }
 
-async fn metrics<N: Node>(State(shared): State<Shared<N>>) -> Response<Body> {
-    let text = shared.node.metrics();
+async fn metrics<N: Node>(State(shared): State<Shared<N>>, uri: Uri) -> Response<Body> {
+    let mut parameters = uri.query().unwrap_or_default().split('&');
+    // For those who scrape each worker directly, and would count its series twice.
+    let text = if parameters.any(|parameter| parameter == "workers=false") {
+        shared.node.metrics()
+    } else {
+        shared.node.metrics_with_workers().await
+    };
     answer(
         StatusCode::OK,
         "text/plain; version=0.0.4; charset=utf-8",

@@ -75,6 +75,16 @@ impl Tls {
         })
     }
 
+    /// Reads the files again now, without waiting for the next periodic check. Open connections are not affected.
+    ///
+    /// # Errors
+    /// [`TlsError`] if they cannot be used; the previous certificate stays in use.
+    pub fn reload(&self) -> Result<(), TlsError> {
+        let loaded = Loaded::new(&self.files, &files::Contents::read(&self.files)?)?;
+        *self.loaded.write().unwrap_or_else(PoisonError::into_inner) = Arc::new(loaded);
+        Ok(())
+    }
+
     /// Returns the first name that the certificate is made out to, if a client can use it as it stands.
     pub fn name(&self) -> Option<String> {
         self.loaded().name.clone()

@@ -49,8 +49,10 @@ use crate::{
         key::{self, Scope},
         variable,
     },
+    data_dir,
     failure::{Exit, Failure},
     logging, output,
+    reload::{HangupHandler, Reloads},
 };
 
 const ABOUT: &str = "Moves data from sources to sinks and never loses what it has acknowledged.";
@@ -126,6 +128,7 @@ enum Action {
 
 /// Runs the command line and returns how the process ends.
 pub(crate) fn main() -> ExitCode {
+    let _flush = logging::FlushOnExit;
     let matches = match command().try_get_matches() {
         Ok(matches) => matches,
         Err(error) => {
@@ -199,12 +202,12 @@ fn dispatch(cli: Cli, matches: &ArgMatches) -> Result<Exit, Failure> {
     }
     match cli.command {
         None => {
-            let (config, logs) = configure_node(matches, file.as_deref())?;
-            in_log(&config, node::run(&config, &logs, cli.build_ui))
+            let (config, logs, reloads) = configure_node(matches, file.as_deref())?;
+            in_log(&config, node::run(&config, &logs, cli.build_ui, reloads))
         }
         Some(Action::Run(arguments)) => {
-            let (config, _) = configure_node(matches, file.as_deref())?;
-            in_log(&config, run::run(&config, &arguments))
+            let (config, _, reloads) = configure_node(matches, file.as_deref())?;
+            in_log(&config, run::run(&config, &arguments, reloads))
         }
         Some(Action::Validate(arguments)) => Ok(validate::run(&arguments)),
         Some(Action::Test(arguments)) => test::run(&arguments),
@@ -265,12 +268,15 @@ fn dispatch(cli: Cli, matches: &ArgMatches) -> Result<Exit, Failure> {
 }
 
 fn settings(matches: &ArgMatches, file: Option<&Path>) -> Result<Settings, Faults> {
-    let flags = key::given(matches);
+    gather(&key::given(matches), file)
+}
+
+fn gather(flags: &BTreeMap<&'static str, String>, file: Option<&Path>) -> Result<Settings, Faults> {
     let environment: BTreeMap<_, _> = std::env::vars_os()
         .filter_map(|(name, value)| Some((name.into_string().ok()?, value.into_string().ok()?)))
         .collect();
     let sources = Sources {
-        flags: &flags,
+        flags,
         file,
         environment: &environment,
     };
@@ -291,15 +297,26 @@ fn begin(settings: &Settings) -> Result<(Config, LogRing), Faults> {
     Ok((config, logs))
 }
 
-/// The same for a node, whose log has what is wrong too.
-fn configure_node(matches: &ArgMatches, file: Option<&Path>) -> Result<(Config, LogRing), Failure> {
+/// The same for a node, whose log has what is wrong too. A node also survives SIGHUP and a blocked log from here on.
+fn configure_node(
+    matches: &ArgMatches,
+    file: Option<&Path>,
+) -> Result<(Config, LogRing, Reloads), Failure> {
+    let unusable = |error| Failure::new(Code::Configuration, error);
+    let hangups = HangupHandler::install().map_err(unusable)?;
+    logging::start_queues().map_err(unusable)?;
     let configured = settings(matches, file).and_then(|settings| {
         let configured = begin(&settings)?;
         say_ignored(&settings);
         crate::protection::install(&configured.0, file);
-        Ok(configured)
+        Ok((configured, settings))
     });
-    configured.map_err(|faults| logging::failure(faults.log_format, invalid(faults)))
+    let ((config, logs), settings) =
+        configured.map_err(|faults| logging::failure(faults.log_format, invalid(faults)))?;
+    let (flags, file) = (key::given(matches), file.map(Path::to_owned));
+    let gather_again = move || gather(&flags, file.as_deref());
+    let reloads = hangups.start(config.clone(), settings, gather_again);
+    Ok((config, logs, reloads.map_err(unusable)?))
 }
 
 /// Names variables that look like ours and mean nothing to a node, in one line each kind.
@@ -319,7 +336,10 @@ fn say_ignored(settings: &Settings) {
 
 /// Writes a node's failure into its log where that is read by machines.
 fn in_log(config: &Config, outcome: Result<Exit, Failure>) -> Result<Exit, Failure> {
-    outcome.map_err(|failure| logging::failure(config.log_format, failure))
+    outcome.map_err(|failure| {
+        let failure = data_dir::blame_full_disk(&config.data_dir, failure);
+        logging::failure(config.log_format, failure)
+    })
 }
 
 fn invalid(faults: Faults) -> Failure {

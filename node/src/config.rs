@@ -67,11 +67,13 @@ pub(crate) struct Setting {
 
 impl Setting {
     /// Returns what may be shown of the value (I10).
-    pub(crate) fn shown(&self) -> &str {
+    pub(crate) fn shown(&self) -> String {
         if self.key.secret && !self.text.is_empty() {
-            "[redacted]"
+            "[redacted]".to_owned()
+        } else if self.key.name == "db_conn" {
+            database::masked(&self.text)
         } else {
-            &self.text
+            self.text.clone()
         }
     }
 }
@@ -265,6 +267,8 @@ pub(crate) struct Config {
     pub(crate) join: Option<String>,
     pub(crate) db_type: String,
     pub(crate) db_conn: String,
+    /// Those of `db_type` and `db_conn` that are set somewhere that takes precedence over `db_config.yaml`.
+    pub(crate) db_overrides: Vec<Setting>,
     pub(crate) sqlite_busy_timeout: Duration,
     pub(crate) store_key: Option<Secret>,
     pub(crate) platform_url: Vec<String>,
@@ -329,6 +333,7 @@ impl Config {
             join: read.value("join", parse::optional_endpoint),
             db_type: read.value("db_type", parse::text),
             db_conn: read.value("db_conn", parse::text),
+            db_overrides: database::overrides(settings),
             sqlite_busy_timeout: read.value("sqlite_busy_timeout_ms", parse::milliseconds),
             store_key: read.value("store_key", parse::optional_secret),
             platform_url: read.value("platform_url", parse::list),
@@ -395,6 +400,15 @@ impl Config {
             self.data_dir = PathBuf::from(format!("data-{}", name_of(&self.worker_guid())));
         }
         self
+    }
+
+    /// Returns where the metadata database is; nothing for a store that needs none.
+    pub(crate) fn store_conn(&self) -> &str {
+        match self.db_type.as_str() {
+            "sqlite" if self.db_conn.is_empty() => "hermod.db",
+            "raft" => "",
+            _ => &self.db_conn,
+        }
     }
 
     /// Returns the id of this node's worker.

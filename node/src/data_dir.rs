@@ -1,11 +1,12 @@
 //! The data directory: one process at a time, one format version.
 
 mod owner;
+pub(crate) mod reserve;
 
 use std::{
     fs::{self, DirBuilder, File, OpenOptions, Permissions},
     io::{self, Read, Write},
-    os::unix::fs::{DirBuilderExt, OpenOptionsExt, PermissionsExt},
+    os::unix::fs::{DirBuilderExt, FileExt, OpenOptionsExt, PermissionsExt},
     path::{Path, PathBuf},
 };
 
@@ -65,7 +66,10 @@ pub(crate) enum DataDirError {
 
 impl From<DataDirError> for Failure {
     fn from(error: DataDirError) -> Self {
-        let code = match error {
+        let code = match &error {
+            DataDirError::Unusable { source, .. } if is_out_of_space(source) => {
+                return disk_full(error);
+            }
             DataDirError::Locked { .. } => Code::DirectoryLocked,
             DataDirError::Newer { .. } => Code::DirectoryNewer,
             DataDirError::Unusable { .. } => Code::DirectoryUnusable,
@@ -112,7 +116,11 @@ impl DataDir {
             Err(errno) => return Err(at("locking LOCK")(errno.into())),
         }
         check_format(path)?;
-        sign(&mut lock).map_err(at("writing LOCK"))?;
+        match sign(&lock) {
+            // I8: the process id only improves an error message, and is no reason not to start.
+            Err(error) if !is_out_of_space(&error) => return Err(at("writing LOCK")(error)),
+            _ => {}
+        }
         Ok(Self {
             path: path.to_owned(),
             lock,
@@ -171,9 +179,44 @@ fn holder(lock: &mut File) -> String {
     }
 }
 
-fn sign(lock: &mut File) -> io::Result<()> {
-    lock.set_len(0)?;
-    writeln!(lock, "{}", std::process::id())
+/// Overwrites before it truncates, so that the file keeps its disk block.
+fn sign(lock: &File) -> io::Result<()> {
+    let line = format!("{}\n", std::process::id());
+    lock.write_all_at(line.as_bytes(), 0)?;
+    lock.set_len(line.len() as u64)
+}
+
+/// Returns whether an error means that the disk or the user's quota is full.
+pub(crate) fn is_out_of_space(error: &io::Error) -> bool {
+    matches!(
+        error.kind(),
+        io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded
+    )
+}
+
+/// I8: a full disk is not a configuration error. The process exits with 1, so that its service manager tries again.
+fn disk_full(cause: impl std::fmt::Display) -> Failure {
+    Failure::new(Code::Full, format!("the disk is full: {cause}")).with_hint(
+        "free some space on the file system of the data directory, but delete nothing inside it; then start the node again",
+    )
+}
+
+/// Reports a file that cannot be read or written.
+pub(crate) fn file_failure(path: &Path, error: &io::Error) -> Failure {
+    let message = format!("`{}`: {error}", path.display());
+    if is_out_of_space(error) {
+        return disk_full(message);
+    }
+    Failure::new(Code::DirectoryUnusable, message)
+}
+
+/// Names a full disk as the cause of a node's failure to use its files; SQLite, for one, only reports an I/O error.
+pub(crate) fn blame_full_disk(directory: &Path, failure: Failure) -> Failure {
+    let may_need_space = matches!(failure.code, Code::Store | Code::Log | Code::Control);
+    if may_need_space && failure.hint.is_none() && reserve::is_disk_full(directory) {
+        return disk_full(failure.message);
+    }
+    failure
 }
 
 /// Checks the version of a directory that is only looked at; one without a version passes, a copy of a log for example.
@@ -223,8 +266,11 @@ pub(crate) fn write_line(directory: &Path, name: &str, line: &str) -> io::Result
     let fresh = directory.join(format!("{name}.new"));
     let mut out = File::create(&fresh)?;
     out.set_permissions(Permissions::from_mode(0o600))?;
-    writeln!(out, "{line}")?;
-    out.sync_all()?;
+    if let Err(error) = writeln!(out, "{line}").and_then(|()| out.sync_all()) {
+        // The error that matters is the first.
+        drop(fs::remove_file(&fresh));
+        return Err(error);
+    }
     let place = directory.join(name);
     fs::rename(&fresh, &place)?;
     sync_name(&place)

@@ -1,17 +1,23 @@
 //! Where logs go: standard error, for people or as JSON.
 
+mod queue;
 mod ring;
+mod streams;
 
 use std::{
     io::{self, IsTerminal},
+    sync::OnceLock,
     time::SystemTime,
 };
 
 use hermod_api::LogRing;
 use serde_json::{Value, json};
-use tracing_subscriber::{EnvFilter, Layer, fmt, layer::SubscriberExt, util::SubscriberInitExt};
+use tracing_subscriber::{
+    EnvFilter, Layer, Registry, fmt, layer::SubscriberExt, reload, util::SubscriberInitExt,
+};
 
 use ring::RingLayer;
+pub(crate) use streams::{FlushOnExit, Stderr, queue_for_stdout, register_metrics, start_queues};
 
 use crate::{
     config::{Config, LogFormat},
@@ -22,12 +28,17 @@ use crate::{
 /// Lines that are kept for those who look at the log over the API.
 const RING_LINES: usize = 2000;
 
+/// Replaces the filter of the running logger.
+static FILTER: OnceLock<reload::Handle<EnvFilter, Registry>> = OnceLock::new();
+
 /// Starts logging, and returns where the latest lines are kept. Later calls change nothing.
 pub(crate) fn start(config: &Config) -> LogRing {
     let ring = LogRing::new(RING_LINES);
     // The filter was checked with the rest of the configuration.
-    let filter = filter(&config.log);
-    let lines = fmt::layer().with_writer(io::stderr);
+    let (filter, handle) = reload::Layer::new(filter(&config.log));
+    FILTER.get_or_init(|| handle);
+    streams::set_json(is_json(config.log_format));
+    let lines = fmt::layer().with_writer(|| Stderr);
     let lines = if is_json(config.log_format) {
         lines
             .json()
@@ -47,6 +58,13 @@ pub(crate) fn start(config: &Config) -> LogRing {
         tracing::debug!(%error, "logging was started before");
     }
     ring
+}
+
+/// Changes what is logged from now on.
+pub(crate) fn set_filter(text: &str) {
+    if let Some(Err(error)) = FILTER.get().map(|handle| handle.reload(filter(text))) {
+        tracing::error!(%error, "the log filter cannot be changed");
+    }
 }
 
 /// Makes the filter. What the Raft core says of each of its steps, and five times a second of a node that is away, is for
@@ -84,16 +102,20 @@ pub(crate) fn failure(format: LogFormat, failure: Failure) -> Failure {
     }
 }
 
-fn failure_line(failure: &Failure) -> Value {
+fn timestamp() -> String {
     let now = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH);
     let now = now.map_or(0, |passed| i64::try_from(passed.as_millis()).unwrap_or(0));
-    let mut line = json!({
-        "timestamp": hermod_api::rfc3339_ms(now),
-        "level": "ERROR",
-        "message": failure.message,
-        "code": failure.code.text(),
-        "hint": failure.hint(),
-    });
+    hermod_api::rfc3339_ms(now)
+}
+
+fn json_line(level: &str, message: &str) -> Value {
+    json!({"timestamp": timestamp(), "level": level, "message": message})
+}
+
+fn failure_line(failure: &Failure) -> Value {
+    let mut line = json_line("ERROR", &failure.message);
+    line["code"] = failure.code.text().into();
+    line["hint"] = failure.hint().into();
     if let [only] = failure.details.as_slice()
         && let Some(pointer) = only.value.get("pointer")
     {

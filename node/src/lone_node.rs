@@ -12,12 +12,17 @@ use crate::{
     bundle::Valid,
     config::Config,
     control::{Control, Request, Respondent},
-    data_dir::DataDir,
+    data_dir::{DataDir, reserve},
     data_log,
     dead_letters::{self, Disk},
     failure::{Exit, Failure},
     journal::Journal,
-    node::{self, Closing, SERVER_TIMEOUT, ServerView, Site, WorkerMetrics, announce, log_metrics},
+    logging,
+    node::{
+        self, Closing, GrpcIngress, SERVER_TIMEOUT, ServerView, Site, WorkerMetrics, announce,
+        log_metrics,
+    },
+    reload::{self, Reloads},
     signals::{Signal, Signals},
     telemetry,
 };
@@ -40,23 +45,25 @@ struct Node {
 }
 
 /// Runs a workflow until it ends or a signal comes, and returns how the process ends.
-pub(crate) fn serve(config: &Config, document: Valid) -> Result<Exit, Failure> {
-    node::block_on(run(config, document))
+pub(crate) fn serve(config: &Config, document: Valid, reloads: Reloads) -> Result<Exit, Failure> {
+    node::block_on(run(config, document, reloads))
 }
 
-async fn run(config: &Config, document: Valid) -> Result<Exit, Failure> {
+async fn run(config: &Config, document: Valid, reloads: Reloads) -> Result<Exit, Failure> {
     let mut signals = Signals::new().map_err(|error| Failure::new(Code::Configuration, error))?;
     let directory = DataDir::create(&config.data_dir)?;
+    reserve::release_if_disk_full(directory.path());
     let log = data_log::open(data_log::options(config, &directory))?;
     let plan = plan(document, &log);
     let metrics = Metrics::new();
     let place = (directory.path(), config.data_quota);
     log_metrics::register(metrics.registry(), &log, place);
-    let worker = WorkerMetrics::register(metrics.registry(), WORKER)
+    let worker = logging::register_metrics(metrics.registry())
+        .and_then(|()| WorkerMetrics::register(metrics.registry(), WORKER))
         .map_err(|error| Failure::new(Code::Configuration, error))?;
     let engine = node::engine(config, &log, metrics, WORKER);
     let view = Arc::new(ServerView::new(engine.clone(), log.clone(), None));
-    let (server, site) = bind(config, &view).await?;
+    let (server, site) = bind(config, &view, &plan).await?;
     let control = Control::bind(&directory)?;
     let announcement = announce::Announcement::new(&[&plan]);
     let workflow = start(&engine, &worker, plan).await?;
@@ -65,6 +72,10 @@ async fn run(config: &Config, document: Valid) -> Result<Exit, Failure> {
     let tasks = Tasks::new();
     telemetry::begin(config, engine.metrics(), &tasks)?;
     tasks.spawn("http server", server.run(tasks.cancelled().clone()));
+    if let Some(tls) = site.tls.clone() {
+        let stop = tasks.cancelled().clone();
+        tasks.spawn("TLS reload", reload::certificates(tls, reloads, stop));
+    }
     let socket_view = Arc::new(SocketView {
         letters: Disk::new(log.clone(), Some(engine.clone()), &config.node_name()),
     });
@@ -115,16 +126,18 @@ fn plan(valid: Valid, log: &Log) -> WorkflowPlan {
 async fn bind(
     config: &Config,
     view: &Arc<ServerView>,
+    plan: &WorkflowPlan,
 ) -> Result<(Server<ServerView>, Site), Failure> {
     let address = SocketAddr::new(config.listen, config.port);
     let mut options = hermod_api::Options::new(address);
     options.connections_max = config.connections_max;
+    options.grpc = GrpcIngress::of_workflow(config, plan)?.address();
     let mut limits = Limits::default();
     limits.idle_timeout = config.idle_timeout;
     let entrances = node::entrances(config)?;
     let tls = entrances.tls.clone();
     let server = Server::with_entrances(options, limits, entrances, view.clone(), None).await;
-    let server = server.map_err(|error| Failure::new(error.code(), error))?;
+    let server = server.map_err(node::bind_failure)?;
     let site = Site::of(&server, config, tls.as_ref());
     Ok((server, site))
 }

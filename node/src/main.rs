@@ -18,6 +18,7 @@ mod node;
 mod output;
 mod platform;
 mod protection;
+mod reload;
 mod shell;
 mod signals;
 mod telemetry;

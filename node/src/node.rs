@@ -3,6 +3,7 @@
 
 pub(crate) mod announce;
 mod closing;
+mod grpc;
 pub(crate) mod log_metrics;
 mod server_view;
 mod site;
@@ -20,8 +21,9 @@ use crate::{
     failure::{Exit, Failure},
 };
 pub(crate) use closing::{Closing, delivery_time};
+pub(crate) use grpc::GrpcIngress;
 pub(crate) use server_view::{ServerView, Surroundings};
-pub(crate) use site::{Site, entrances};
+pub(crate) use site::{Site, bind_failure, entrances};
 pub(crate) use worker_metrics::WorkerMetrics;
 
 /// How long the server and the control socket may take to finish open requests.

@@ -6,6 +6,8 @@ use clap::ValueEnum;
 use serde::Serialize;
 use serde_json::Value;
 
+use crate::logging;
+
 /// Form of what is printed.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
 pub(crate) enum Form {
@@ -24,6 +26,9 @@ pub(crate) fn line(text: impl AsRef<str>) {
 
 /// Prints a line, and returns whether somebody still reads.
 pub(crate) fn is_read(text: impl AsRef<str>) -> bool {
+    if logging::queue_for_stdout(text.as_ref()) {
+        return true;
+    }
     let mut out = io::stdout().lock();
     let written = out
         .write_all(text.as_ref().as_bytes())
@@ -41,12 +46,9 @@ pub(crate) fn is_read(text: impl AsRef<str>) -> bool {
 
 /// Prints a line on standard error.
 pub(crate) fn error_line(text: impl AsRef<str>) {
-    let mut out = io::stderr().lock();
+    let line = format!("{}\n", text.as_ref());
     // There is nobody left to tell when standard error is gone.
-    drop(
-        out.write_all(text.as_ref().as_bytes())
-            .and_then(|()| out.write_all(b"\n")),
-    );
+    drop(logging::Stderr.write_all(line.as_bytes()));
 }
 
 /// Prints a value as indented JSON.

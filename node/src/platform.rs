@@ -13,6 +13,7 @@ mod duties;
 mod entrance;
 mod error;
 mod greeting;
+mod grpc_sources;
 mod hands;
 mod history;
 mod holds;
@@ -33,6 +34,7 @@ mod provision;
 mod push;
 mod question;
 mod reads;
+mod remote_metrics;
 mod socket_view;
 mod span;
 mod standing;
@@ -58,12 +60,13 @@ use tokio_util::sync::CancellationToken;
 use crate::{
     config::Config,
     control::Control,
-    data_dir::DataDir,
+    data_dir::{DataDir, reserve},
     data_log,
     dead_letters::Disk,
     failure::{Exit, Failure},
-    journal,
+    journal, logging,
     node::{self, Closing, SERVER_TIMEOUT, ServerView, Site, WorkerMetrics, announce, log_metrics},
+    reload::{self, Reloads},
     signals::Signals,
     telemetry,
 };
@@ -87,7 +90,7 @@ use worker::{Claim, Worker};
 const STORE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Runs a node until a signal comes.
-pub(crate) fn serve(config: &Config, front: Front) -> Result<Exit, Failure> {
+pub(crate) fn serve(config: &Config, front: Front, reloads: Reloads) -> Result<Exit, Failure> {
     let Some(mode) = Mode::parse(&config.mode) else {
         let message = format!(
             "mode `{}` does not exist; there are `api`, `standalone` and `worker`",
@@ -103,7 +106,7 @@ pub(crate) fn serve(config: &Config, front: Front) -> Result<Exit, Failure> {
         }
         Directory::default()
     };
-    node::block_on(run(config, mode, declared, front))
+    node::block_on(run(config, mode, declared, front, reloads))
 }
 
 /// The parts of a running node.
@@ -113,6 +116,7 @@ struct Parts {
     tasks: Tasks,
     worker_tasks: Tasks,
     stop_worker: CancellationToken,
+    reloads: Reloads,
     // Held to the end, so that nobody opens the directory before the log is closed.
     directory: DataDir,
 }
@@ -122,13 +126,16 @@ async fn run(
     mode: Mode,
     declared: Directory,
     front: Front,
+    reloads: Reloads,
 ) -> Result<Exit, Failure> {
     let mut signals = Signals::new().map_err(|error| Failure::new(Code::Configuration, error))?;
     let directory = DataDir::create(&config.data_dir)?;
+    reserve::release_if_disk_full(directory.path());
     let log = data_log::open(data_log::options(config, &directory))?;
     let tasks = Tasks::new();
     let name = config.node_name();
     let division = division(config)?;
+    let config = &Box::pin(metadata::apply_pending_move(config, &directory)).await?;
     let metadata = Metadata::open(config, &directory, &name).await?;
     let raft = metadata.raft.as_ref().map(|raft| raft.id());
     let owner = identity::begin(directory.path(), raft)?;
@@ -137,6 +144,7 @@ async fn run(
     log_metrics::register(metrics.registry(), &log, place);
     let guid = config.worker_guid();
     let registered = |error| Failure::new(Code::Configuration, error);
+    logging::register_metrics(metrics.registry()).map_err(registered)?;
     let worker_metrics = WorkerMetrics::register(metrics.registry(), &guid).map_err(registered)?;
     let leases = leases::Leases::new(
         metadata.store.clone(),
@@ -173,6 +181,7 @@ async fn run(
         tasks,
         worker_tasks: Tasks::new(),
         stop_worker: CancellationToken::new(),
+        reloads,
         directory,
     };
     let ending = parts
@@ -198,6 +207,7 @@ fn view(core: &Arc<Core>, paths: &Arc<Paths>, leases_required: bool) -> ServerVi
         forwarder: Forwarder::new(core.clone(), paths.clone()),
         listener: Listener::new(core.clone(), paths.clone()),
         core: core.clone(),
+        remote_metrics: remote_metrics::RemoteMetrics::default(),
         leases_required,
     };
     let (engine, log) = (core.engine.clone(), core.log.clone());
@@ -288,6 +298,7 @@ impl Parts {
                 tracing::info!(signal = signal.name(), "stopping");
                 Ok(())
             }
+            never = directory::follow_reloads(&self.core, self.reloads.clone()) => match never {},
             reason = metadata.failed() => {
                 Err(Failure::new(Code::Store, format!("the metadata store has stopped: {reason}")))
             }
@@ -322,6 +333,8 @@ impl Parts {
         }
         let registry = self.core.registry().clone();
         let directory = self.directory.path().to_owned();
+        let replenish = reserve::replenish(directory.clone(), self.tasks.cancelled().clone());
+        self.tasks.spawn("disk reserve", replenish);
         self.tasks.spawn("journal of before", async move {
             journal::bring_in(&registry, &directory).await;
         });
@@ -398,6 +411,10 @@ impl Parts {
         let (server, site) = entrance::server(config, core, self.view.clone(), (api, dock)).await?;
         let control = Control::bind(&self.directory)?;
         self.tasks.spawn("http server", server.run(stop.clone()));
+        if let Some(tls) = site.tls.clone() {
+            let reload = reload::certificates(tls, self.reloads.clone(), stop.clone());
+            self.tasks.spawn("TLS reload", reload);
+        }
         let view = Arc::new(SocketView::of(core.clone(), self.directory.path()));
         self.tasks
             .spawn("control socket", control.run(view, stop.clone()));

@@ -1,5 +1,7 @@
 //! Nodes, and what waits on their disks.
 
+use std::time::Duration;
+
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -23,8 +25,38 @@ pub struct Cluster {
 }
 
 impl Cluster {
-    /// Says in words how many losses the cluster survives.
+    /// A voter that has been silent for this long does not count towards the quorum.
+    pub const HEARD_MAX: Duration = Duration::from_millis(1_500);
+
+    /// How the [outlook](Self::outlook) begins when the quorum is lost.
+    pub const QUORUM_LOST: &str = "Quorum lost";
+
+    /// Returns whether a majority of the voters was heard lately.
+    pub fn hears_majority(&self) -> bool {
+        self.reachable_voters() > self.voters() / 2
+    }
+
+    /// Returns whether the store is a Raft group that accepts no change because too few of its voters are reachable.
+    pub fn is_quorum_lost(&self) -> bool {
+        self.term.is_some() && !self.writable && !self.hears_majority()
+    }
+
+    /// Says in words how many losses the cluster survives, or that its quorum is lost.
     pub fn outlook(&self) -> String {
+        if self.is_quorum_lost() {
+            let cause = match self.voters() {
+                0 => "this node has not joined a cluster yet".to_owned(),
+                voters => format!(
+                    "this node reaches {} of {voters} voters, and {} are needed",
+                    self.reachable_voters(),
+                    voters / 2 + 1
+                ),
+            };
+            return format!(
+                "{}: {cause}. Nothing can be changed, and workflows stop when their leases expire.",
+                Self::QUORUM_LOST
+            );
+        }
         match (self.voters(), self.survives) {
             (0, _) => "The nodes share a database: how many losses it survives is the database's affair.".to_owned(),
             (1, _) => "Survives no loss: one node alone decides, and nothing can be changed while it is away.".to_owned(),
@@ -38,6 +70,11 @@ impl Cluster {
 
     /// Says what would make it survive more, or as much with less.
     pub fn advice(&self) -> Option<String> {
+        if self.is_quorum_lost() {
+            return Some(
+                "Start the missing voters, or restore the network to them. If they are gone for good, stop this node and run `hermod cluster recover`.".to_owned(),
+            );
+        }
         let voters = self.voters();
         if voters == 0 || !voters.is_multiple_of(2) {
             return None;
@@ -56,6 +93,13 @@ impl Cluster {
             "{voters} voters survive no more losses than {} would: {more}, or remove one.",
             voters - 1
         ))
+    }
+
+    fn reachable_voters(&self) -> usize {
+        let is_recent = |ago: u64| Duration::from_millis(ago) < Self::HEARD_MAX;
+        let is_reachable =
+            |member: &&Member| member.voter && member.heard_ms_ago.is_some_and(is_recent);
+        self.members.iter().filter(is_reachable).count()
     }
 
     fn voters(&self) -> usize {
@@ -140,6 +184,23 @@ mod tests {
             survives,
             members: (0..voters + learners).map(member).collect(),
         }
+    }
+
+    #[test]
+    fn a_lost_quorum_is_told_from_an_election() {
+        let mut cluster = cluster(3, 1, 0);
+        (cluster.term, cluster.writable) = (Some(2), false);
+        for (member, ago) in cluster.members.iter_mut().zip([0, 9_000, 9_000, 0]) {
+            member.heard_ms_ago = Some(ago);
+        }
+        let outlook = cluster.outlook();
+        assert!(
+            outlook.starts_with("Quorum lost: this node reaches 1 of 3 voters"),
+            "{outlook}"
+        );
+        assert!(cluster.advice().unwrap().contains("hermod cluster recover"));
+        cluster.members[1].heard_ms_ago = Some(0);
+        assert!(!cluster.is_quorum_lost());
     }
 
     #[test]

@@ -1,5 +1,7 @@
 //! The table: every route with who may use it. What is not in it does not exist.
 
+mod database;
+
 use std::{future::Future, sync::Arc};
 
 use hyper::Method;
@@ -39,14 +41,15 @@ use super::{
     transfer, user,
     workflow::{self, SnapshotRequest},
 };
+use database::{DatabaseDraft, PendingDatabase};
 use hermod_alerts::{Alert, Notice, Rules};
 
 use crate::{
     LogLine,
     platform::{
-        Changed, Connector, Database, Direction, Discovery, History, KeptMessage, KeptPage,
-        NodeInfo, Replay, Selection, SendAgain, SentAgain, Skip, TapCount, TapEnd, TappedMessage,
-        Timeline, Trace,
+        Changed, Connector, Database, DatabaseChange, Direction, Discovery, History, KeptMessage,
+        KeptPage, NodeInfo, Replay, Selection, SendAgain, SentAgain, Skip, TapCount, TapEnd,
+        TappedMessage, Timeline, Trace,
         extended::{DeadLetter, DeadLetterPage, Job, LetterGroups, Probe, WorkflowStatus},
     },
     problem::Problem,
@@ -500,6 +503,11 @@ fn platform() -> Vec<Route> {
         route(post("/api/connectors/{direction}/discover"), "discover", EDITOR, "Lists what a source or sink sees on its other side, with a sample of one dataset if that is named", json::<Discovery>(), by!(connection::discover))
             .takes::<ConnectionDraft>().query(&[SAMPLE, MESSAGES, BRIEF]).refuses(&[404]),
         route(get("/api/config/database"), "getDatabase", ADMINISTRATOR, "Shows where the metadata is kept", json::<Database>(), by!(connectors::database)),
+        route(put("/api/config/database"), "saveDatabase", ADMINISTRATOR, "Tests a database configuration and saves it to `db_config.yaml` for this node's next start", json::<DatabaseChange>(), by!(database::save))
+            .takes::<DatabaseDraft>().refuses(&[409]),
+        route(post("/api/config/database/test"), "testDatabase", ADMINISTRATOR, "Tests a database configuration, and says what saving it would do to the existing state", json::<DatabaseChange>(), by!(database::test))
+            .takes::<DatabaseDraft>().refuses(&[409]),
+        route(get("/api/config/database/pending"), "getPendingDatabase", ADMINISTRATOR, "Shows the saved database configuration that waits for a restart", json::<PendingDatabase>(), by!(database::pending)),
         route(get("/api/logs"), "listLogs", VIEWER, "Shows the latest lines of this node's log", json::<Logs>(), by!(connectors::logs))
             .query(&[LEVEL, WORKFLOW, number("from", 0, u64::MAX, "Only numbers from this on"), number("limit", 1, 1000, "So many at most, the latest; 200 unless told otherwise"),
                 number("from_ms", 0, u64::MAX, "Only from this time on, in milliseconds since 1970"), number("until_ms", 0, u64::MAX, "Only before this time")]),

@@ -1,5 +1,7 @@
 //! `hermod backup` and `hermod restore`: everything of one node, copied while it works.
 
+mod sqlite_target;
+
 use std::{
     fs::{self, DirBuilder, File},
     io::{self, BufReader, Read as _},
@@ -19,6 +21,7 @@ use crate::{
     failure::{Exit, Failure},
     output, platform, shell,
 };
+use sqlite_target::SqliteTarget;
 
 /// The copy of the metadata store in a backup.
 const STORE: &str = "store.ndjson";
@@ -55,12 +58,7 @@ pub(super) struct RestoreArguments {
 }
 
 fn at(path: &Path) -> impl FnOnce(io::Error) -> Failure + use<'_> {
-    move |error| {
-        Failure::new(
-            Code::DirectoryUnusable,
-            format!("`{}`: {error}", path.display()),
-        )
-    }
+    move |error| data_dir::file_failure(path, &error)
 }
 
 fn make_directory(path: &Path) -> Result<(), Failure> {
@@ -80,7 +78,8 @@ fn put_in_place(partial: &Path, to: &Path) -> Result<(), Failure> {
 }
 
 pub(super) fn run(config: &Config, arguments: &Arguments) -> Result<Exit, Failure> {
-    let to = &arguments.to;
+    // Without a trailing slash, so that the partial copy lies next to it.
+    let to = &arguments.to.components().collect::<PathBuf>();
     if to.exists() {
         let message = format!("`{}` exists already", to.display());
         return Err(Failure::new(Code::DirectoryUnusable, message));
@@ -149,7 +148,13 @@ fn copy_rest(config: &Config, to: &Path) -> Result<(), Failure> {
 
 fn copy_files(from: &Path, to: &Path) -> Result<(), Failure> {
     for name in FILES {
-        let path = from.join(name);
+        // While a move is pending, the backup is of the store that is still in use.
+        let is_pending = name == database::FILE && database::previous(from).is_some();
+        let path = from.join(if is_pending {
+            database::PREVIOUS_FILE
+        } else {
+            name
+        });
         match File::open(&path) {
             Ok(file) => copy(file, &to.join(name), None)?,
             // A key may be given elsewhere.
@@ -161,7 +166,8 @@ fn copy_files(from: &Path, to: &Path) -> Result<(), Failure> {
 }
 
 pub(super) fn restore(config: &Config, arguments: &RestoreArguments) -> Result<Exit, Failure> {
-    let (from, to) = (&arguments.from, &config.data_dir);
+    let from = &arguments.from;
+    let to = &sqlite_target::resolve(&config.data_dir).map_err(at(&config.data_dir))?;
     let store = from.join(STORE);
     let file = File::open(&store).map_err(at(&store))?;
     let wrong = |error| {
@@ -177,18 +183,44 @@ pub(super) fn restore(config: &Config, arguments: &RestoreArguments) -> Result<E
         let hint = format!("put it aside: `mv {} {aside}`", shell::word(to));
         return Err(Failure::new(Code::DirectoryUnusable, message).with_hint(hint));
     }
+    let mut config = config.clone();
+    let is_named = config
+        .db_overrides
+        .iter()
+        .any(|setting| setting.key.name == "db_conn");
+    if let Some((kind, conn)) = database::known(from).filter(|_| config.db_conn.is_empty()) {
+        (config.db_type, config.db_conn) = (kind, conn);
+    }
+    let sqlite = (config.db_type == "sqlite").then(|| SqliteTarget::choose(&config, to, is_named));
+    let sqlite = sqlite.transpose()?;
+    if let Some(parent) = to.parent() {
+        fs::create_dir_all(parent).map_err(at(parent))?;
+    }
     let partial = shell::free(to, "partial");
     make_directory(&partial)?;
-    let made = fill(config, (from, &partial), &mut archive);
+    config.data_dir.clone_from(&partial);
+    let made = copy_log_and_files(from, &partial)
+        .and_then(|()| restore_metadata(config, sqlite.as_ref(), &mut archive));
     if let Err(failure) = made {
         fs::remove_dir_all(&partial).map_err(at(&partial))?;
         return Err(failure);
     }
     if to.exists() {
         data_dir::hand_over(&partial, to).map_err(at(to))?;
+        if let Some(sqlite) = &sqlite {
+            sqlite.hand_over(to)?;
+        }
         fs::remove_dir(to).map_err(at(to))?;
     }
     put_in_place(&partial, to)?;
+    if let Some(notice) = sqlite.and_then(SqliteTarget::notice) {
+        output::line(notice);
+    }
+    if !to.join("store.key").exists() {
+        output::line(
+            "the backup has no `store.key`: start the node with the same `store_key` as before",
+        );
+    }
     output::line(format!(
         "{} is as the node was at the moment of the copy: start it. Nodes of its cluster join it anew, with empty data directories",
         to.display()
@@ -196,7 +228,7 @@ pub(super) fn restore(config: &Config, arguments: &RestoreArguments) -> Result<E
     Ok(Exit::Done)
 }
 
-fn fill(config: &Config, (from, to): (&Path, &Path), archive: &mut Archive) -> Result<(), Failure> {
+fn copy_log_and_files(from: &Path, to: &Path) -> Result<(), Failure> {
     copy_files(from, to)?;
     let (logs, log) = (log_of(from), log_of(to));
     make_directory(&log)?;
@@ -209,16 +241,26 @@ fn fill(config: &Config, (from, to): (&Path, &Path), archive: &mut Archive) -> R
             None,
         )?;
     }
-    let mut config = config.clone();
-    to.clone_into(&mut config.data_dir);
-    if let Some((kind, conn)) = database::known(from).filter(|_| config.db_conn.is_empty()) {
-        (config.db_type, config.db_conn) = (kind, conn);
-    }
+    Ok(())
+}
+
+/// Creates the metadata store for `config.data_dir`, which is the partial directory.
+fn restore_metadata(
+    mut config: Config,
+    sqlite: Option<&SqliteTarget>,
+    archive: &mut Archive,
+) -> Result<(), Failure> {
     if !["raft", "sqlite"].contains(&&*config.db_type) {
         output::line("the metadata stays where it is: in the database");
         return Ok(());
     }
     archive.settle();
-    let directory = DataDir::open(to)?;
-    control::runtime()?.block_on(platform::found_store(&config, &directory, archive))
+    let directory = DataDir::open(&config.data_dir)?;
+    if let Some(sqlite) = sqlite {
+        config.db_conn = sqlite.staged_in(directory.path()).display().to_string();
+    }
+    control::runtime()?.block_on(platform::found_store(&config, &directory, archive))?;
+    let Some(sqlite) = sqlite else { return Ok(()) };
+    let remembered = database::remember(directory.path(), &database::text("sqlite", sqlite.conn()));
+    remembered.map_err(at(directory.path()))
 }

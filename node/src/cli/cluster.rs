@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use clap::{Args, Subcommand};
-use hermod_api::Code;
+use hermod_api::{Code, platform::Cluster};
 use hermod_storage::Raft;
 use serde_json::Value;
 
@@ -35,7 +35,7 @@ pub(super) struct Arguments {
 
 #[derive(Subcommand)]
 enum Action {
-    /// List the members, and say how many losses the cluster survives
+    /// List the members, and say how many losses the cluster survives; exits with 1 if the quorum is lost
     Status {
         #[command(flatten)]
         output: OutputArguments,
@@ -78,10 +78,16 @@ pub(super) fn run(config: &Config, arguments: &Arguments) -> Result<Exit, Failur
             (Request::TransferLeader { to: to.clone() }, output)
         }
     };
-    let answer = control::ask_node(&config.data_dir, &request)?;
+    let mut answer = control::ask_node(&config.data_dir, &request)?;
+    let outlook = answer["outlook"].as_str().unwrap_or_default();
+    let is_quorum_lost = outlook.starts_with(Cluster::QUORUM_LOST);
+    answer["quorum_lost"] = is_quorum_lost.into();
     match output.output {
         Form::Json => output::json(&answer),
         Form::Table => print(&answer),
+    }
+    if is_quorum_lost && matches!(arguments.action, Action::Status { .. }) {
+        return Ok(Exit::Failed);
     }
     Ok(Exit::Done)
 }

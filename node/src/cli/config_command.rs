@@ -46,7 +46,7 @@ fn print_table(settings: &Settings) {
         .iter()
         .map(|setting| {
             let key = setting.key;
-            let shown = setting.shown().to_owned();
+            let shown = setting.shown();
             [
                 key.name.to_owned(),
                 shown,

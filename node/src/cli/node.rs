@@ -8,12 +8,18 @@ use crate::{
     config::Config,
     failure::{Exit, Failure},
     platform::{self, Front},
+    reload::Reloads,
 };
 
-pub(super) fn run(config: &Config, logs: &LogRing, build_ui: bool) -> Result<Exit, Failure> {
+pub(super) fn run(
+    config: &Config,
+    logs: &LogRing,
+    build_ui: bool,
+    reloads: Reloads,
+) -> Result<Exit, Failure> {
     let ui = if build_ui { built()? } else { Ui::BuiltIn };
     let logs = logs.clone();
-    platform::serve(config, Front { ui, logs })
+    platform::serve(config, Front { ui, logs }, reloads)
 }
 
 /// Builds the web interface of the checkout that the working directory lies in.

@@ -13,6 +13,7 @@ use crate::{
     data_dir::DataDir,
     failure::{Exit, Failure},
     lone_node, node, output,
+    reload::Reloads,
 };
 
 /// How long the source's server may take to remove what is on it.
@@ -37,7 +38,11 @@ pub(super) struct Arguments {
     clean_up: bool,
 }
 
-pub(super) fn run(config: &Config, arguments: &Arguments) -> Result<Exit, Failure> {
+pub(super) fn run(
+    config: &Config,
+    arguments: &Arguments,
+    reloads: Reloads,
+) -> Result<Exit, Failure> {
     let mut documents = bundle::checked(std::slice::from_ref(&arguments.file))?;
     // A file that passes holds one.
     let Some((_, document)) = documents.pop() else {
@@ -46,7 +51,7 @@ pub(super) fn run(config: &Config, arguments: &Arguments) -> Result<Exit, Failur
     if arguments.clean_up {
         return clean_up(config, &document.checked.plan);
     }
-    lone_node::serve(config, document)
+    lone_node::serve(config, document, reloads)
 }
 
 /// Removes what the source has made on its other side.

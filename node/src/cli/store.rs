@@ -12,7 +12,7 @@ use hermod_api::Code;
 use hermod_storage::{Archive, StoreKey};
 
 use crate::{
-    config::Config,
+    config::{Config, database},
     control::{self, Request},
     data_dir::{self, DataDir},
     failure::{Exit, Failure},
@@ -155,6 +155,11 @@ fn import(config: &Config, from: &Path, new_key: bool) -> Result<(), Failure> {
 
 fn rekey_store(config: &Config) -> Result<(), Failure> {
     let directory = DataDir::open(&config.data_dir)?;
+    if database::previous(directory.path()).is_some() {
+        let message = "a move of the metadata store to another database is pending";
+        let hint = "start the node once to complete the move, stop it, and run this command again";
+        return Err(Failure::new(Code::Configuration, message).with_hint(hint));
+    }
     with_new_key(directory.path(), |new| {
         control::runtime()?.block_on(platform::rekey_store(config, &directory, new))
     })

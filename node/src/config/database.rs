@@ -9,13 +9,17 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use hermod_storage::{Dialect, masked_address};
 use serde_json::Value;
 
-use super::Faults;
-use crate::bundle;
+use super::{Faults, Origin, Setting, Settings};
+use crate::{bundle, data_dir};
 
 /// Name of the file.
 pub(crate) const FILE: &str = "db_config.yaml";
+
+/// Name of the file that names the store in use while [`FILE`] names the empty one that the next start moves it to.
+pub(crate) const PREVIOUS_FILE: &str = "db_config.previous.yaml";
 
 /// Its members, and the keys that they stand for.
 const MEMBERS: [(&str, &str); 2] = [("type", "db_type"), ("conn", "db_conn")];
@@ -101,9 +105,59 @@ fn parse(path: &Path, text: &str, faults: &mut Faults) -> BTreeMap<&'static str,
 
 /// Returns the store that a data directory has worked with, if its file says so.
 pub(crate) fn known(directory: &Path) -> Option<(String, String)> {
-    let path = directory.join(FILE);
-    let text = hermod_sdk::read_text(&path).ok()?;
-    let mut found = parse(&path, &text, &mut Faults::default());
+    read(&directory.join(FILE))
+}
+
+/// Returns the store that is still in use, if a move to another one is pending.
+pub(crate) fn previous(directory: &Path) -> Option<(String, String)> {
+    read(&directory.join(PREVIOUS_FILE)).filter(|store| Some(store) != known(directory).as_ref())
+}
+
+/// Records the store that holds the node's state, which ends a pending move.
+pub(crate) fn remember(directory: &Path, text: &str) -> io::Result<()> {
+    let saved = std::fs::read_to_string(directory.join(FILE));
+    if !saved.is_ok_and(|saved| saved.trim_end() == text) {
+        data_dir::write_line(directory, FILE, text)?;
+    }
+    let previous = directory.join(PREVIOUS_FILE);
+    match std::fs::remove_file(&previous) {
+        Ok(()) => data_dir::sync_name(&previous),
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
+        Err(error) => Err(error),
+    }
+}
+
+/// Returns the settings that take precedence over the file, without passwords.
+pub(super) fn overrides(settings: &Settings) -> Vec<Setting> {
+    let is_override = |setting: &&Setting| match &setting.origin {
+        Origin::Default => false,
+        Origin::File(place) => !place.contains(FILE),
+        Origin::Environment(_) | Origin::Flag(_) => true,
+    };
+    let both = MEMBERS.iter().map(|(_, key)| settings.text(key));
+    let masked = |setting: &Setting| Setting {
+        text: setting.shown(),
+        ..setting.clone()
+    };
+    both.filter(is_override).map(masked).collect()
+}
+
+/// Masks the password in a connection string of any kind of store (I10).
+pub(super) fn masked(conn: &str) -> String {
+    let first_word = conn.trim_start().split(['=', ' ']).next();
+    let is_keyword = |word: &str| word.chars().all(|c| c.is_ascii_alphabetic() || c == '_');
+    if conn.contains('=') && first_word.is_some_and(is_keyword) {
+        // `host=… password=…`
+        masked_address(Dialect::Postgres, conn)
+    } else {
+        // URLs and `user:password@tcp(…)`; a path stays as it is.
+        masked_address(Dialect::MySql, conn)
+    }
+}
+
+fn read(path: &Path) -> Option<(String, String)> {
+    let text = hermod_sdk::read_text(path).ok()?;
+    let mut found = parse(path, &text, &mut Faults::default());
     let mut member = |key| found.remove(key).map(|(text, _)| text);
     Some((member("db_type")?, member("db_conn").unwrap_or_default()))
 }
@@ -115,4 +169,25 @@ pub(crate) fn text(kind: &str, conn: &str) -> String {
         text += &format!("\nconn: {}", Value::from(conn));
     }
     text
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn i10_every_form_of_connection_string_is_shown_without_its_password() {
+        for (conn, shown) in [
+            (
+                "postgres://a:pw@h/d?sslmode=disable",
+                "postgres://a:***@h/d?sslmode=disable",
+            ),
+            ("host=h password='p@w' user=a", "host=h password=*** user=a"),
+            ("a:p=w@tcp(h:3306)/d", "a:***@tcp(h:3306)/d"),
+            ("/var/lib/hermod/meta.db", "/var/lib/hermod/meta.db"),
+            ("", ""),
+        ] {
+            assert_eq!(masked(conn), shown);
+        }
+    }
 }

@@ -311,7 +311,7 @@ pub(crate) static KEYS: &[Key] = &[
         "grpc_port",
         "PORT",
         "",
-        Scope::Node,
+        Scope::Serve,
         "Port of gRPC push ingress: 50051 if it is free without one, `off` for none, 0 takes a free one",
     ),
     key(

@@ -21,6 +21,7 @@ pub(crate) struct Announcement {
     webhooks: BTreeMap<String, bool>,
     /// Whether there is another push source.
     has_push: bool,
+    has_grpc: bool,
 }
 
 impl Announcement {
@@ -30,7 +31,7 @@ impl Announcement {
             .flat_map(|plan| &plan.sinks)
             .any(|sink| sink.kind == "stdout");
         let mut webhooks = BTreeMap::new();
-        let mut has_push = false;
+        let (mut has_push, mut has_grpc) = (false, false);
         let active = plans.iter().filter(|plan| plan.active);
         for source in active.flat_map(|plan| plan.pushed()) {
             if let SourceOpener::Push {
@@ -40,6 +41,7 @@ impl Announcement {
             } = source
             {
                 has_push = true;
+                has_grpc |= protocol == PushProtocol::Grpc;
                 if protocol == PushProtocol::Webhook
                     && let Ok(source) = open()
                 {
@@ -51,6 +53,7 @@ impl Announcement {
             stdout_is_data,
             webhooks,
             has_push,
+            has_grpc,
         }
     }
 
@@ -63,6 +66,9 @@ impl Announcement {
             site.front,
             directory.display()
         ));
+        if let Some(address) = site.grpc.filter(|_| self.has_grpc) {
+            self.line(&format!("gRPC sources listen on {address}"));
+        }
         for (path, is_signed) in &self.webhooks {
             self.line(&Self::curl(&site.ingress, path, *is_signed));
         }

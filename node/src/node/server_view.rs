@@ -3,7 +3,7 @@
 use std::{
     collections::HashMap,
     sync::{
-        PoisonError, RwLock,
+        OnceLock, PoisonError, RwLock,
         atomic::{AtomicBool, AtomicUsize, Ordering},
     },
     time::Duration,
@@ -19,6 +19,8 @@ use hermod_sdk::PushProtocol;
 use hermod_wal::Log;
 use prometheus::Registry;
 use tokio::time::Instant;
+
+use super::GrpcIngress;
 
 /// How long a pushed request waits for a workflow that is just being started, and how often it looks. One that was changed
 /// may take five seconds to deliver what it has in hand.
@@ -49,8 +51,11 @@ pub(crate) trait Surroundings: Send + Sync {
     /// Counts the workers.
     async fn workers(&self) -> Workers;
 
-    /// Says how the leases of this node are, if it has a worker.
-    fn leases(&self) -> Option<LeaseState>;
+    /// Says how the leases are: this node's, or without a worker those of all workflows.
+    async fn leases(&self) -> LeaseState;
+
+    /// Adds the metrics of remote workers to those of this node.
+    async fn with_remote_metrics(&self, local: String) -> String;
 }
 
 /// The node as its HTTP server sees it.
@@ -61,6 +66,7 @@ pub(crate) struct ServerView {
     sources: RwLock<[HashMap<String, Ingress>; 3]>,
     not_started: AtomicUsize,
     is_stopping: AtomicBool,
+    grpc_ingress: OnceLock<GrpcIngress>,
     surroundings: Option<Box<dyn Surroundings>>,
 }
 
@@ -77,6 +83,7 @@ impl ServerView {
             sources: RwLock::default(),
             not_started: AtomicUsize::new(0),
             is_stopping: AtomicBool::new(false),
+            grpc_ingress: OnceLock::new(),
             surroundings,
         }
     }
@@ -105,6 +112,24 @@ impl ServerView {
     /// Says that the node is about to end, so that nobody is sent here any more.
     pub(crate) fn stop(&self) {
         self.is_stopping.store(true, Ordering::Relaxed);
+    }
+
+    /// Records whether the server listens for gRPC.
+    pub(crate) fn set_grpc_ingress(&self, ingress: GrpcIngress) {
+        self.grpc_ingress.get_or_init(|| ingress);
+    }
+
+    /// Returns whether the server listens for gRPC.
+    pub(crate) fn grpc_ingress(&self) -> GrpcIngress {
+        self.grpc_ingress.get().copied().unwrap_or(GrpcIngress::Off)
+    }
+
+    /// Returns whether there is no other node that could forward requests to this one.
+    pub(crate) async fn is_alone(&self) -> bool {
+        match &self.surroundings {
+            Some(surroundings) => surroundings.is_alone().await,
+            None => true,
+        }
     }
 
     /// Says how many workflows could not be started.
@@ -185,8 +210,16 @@ impl hermod_api::Node for ServerView {
         }
     }
 
-    fn leases(&self) -> Option<LeaseState> {
-        self.surroundings.as_ref()?.leases()
+    async fn check_leases(&self) -> Option<LeaseState> {
+        Some(self.surroundings.as_ref()?.leases().await)
+    }
+
+    async fn metrics_with_workers(&self) -> String {
+        let local = self.engine.metrics_text();
+        match &self.surroundings {
+            Some(surroundings) => surroundings.with_remote_metrics(local).await,
+            None => local,
+        }
     }
 
     fn is_stopping(&self) -> bool {

@@ -2,10 +2,10 @@
 
 use std::net::SocketAddr;
 
-use hermod_api::{Code, Entrances, Server, Tls, TlsFiles};
+use hermod_api::{BindError, Code, Entrances, Server, Tls, TlsFiles};
 
 use super::{ServerView, announce::reachable};
-use crate::{config::Config, failure::Failure};
+use crate::{config::Config, data_dir, failure::Failure};
 
 /// Reads how the server is reached beside its main address.
 ///
@@ -30,6 +30,16 @@ pub(crate) fn entrances(config: &Config) -> Result<Entrances, Failure> {
     Ok(entrances)
 }
 
+/// Reports an address that cannot be bound.
+pub(crate) fn bind_failure(error: BindError) -> Failure {
+    match error {
+        BindError::SocketUnusable { path, source } if data_dir::is_out_of_space(&source) => {
+            data_dir::file_failure(&path, &source)
+        }
+        error => Failure::new(error.code(), error),
+    }
+}
+
 /// A node's addresses, as links begin.
 pub(crate) struct Site {
     /// The main address.
@@ -38,6 +48,8 @@ pub(crate) struct Site {
     pub(crate) front: String,
     /// Where webhooks are.
     pub(crate) ingress: String,
+    /// Where gRPC sources are.
+    pub(crate) grpc: Option<SocketAddr>,
     /// What it shows clients.
     pub(crate) tls: Option<Tls>,
 }
@@ -63,6 +75,7 @@ impl Site {
             address,
             front: link(address, tls),
             ingress: link(ingress, tls),
+            grpc: server.grpc_address().map(reachable),
             tls: tls.cloned(),
         }
     }

@@ -68,6 +68,7 @@ impl Answerer {
         };
         match work {
             Work::Cluster => json(&members::as_seen_here(core).await),
+            Work::Metrics => json(&core.engine.metrics_text()),
             Work::Status { workflow } => json(&self.status(&workflow)),
             Work::Tap { workflow, query } => json(&self.taps.look(core, &workflow, &query)?),
             Work::Source { workflow, command } => {

@@ -12,11 +12,11 @@ use bytes::Bytes;
 use hermod_api::{
     Forwarded, ForwardedAnswer, LogRing, Platform, answer_anywhere,
     platform::{
-        Backlog, Changed, Cluster, Connector, CourseQuery, Database, DeadLetter, DeadLetterPage,
-        DeadLetterQuery, Direction, Discovery, EndpointClaim, Error, ErrorKind, EventQuery,
-        History, Job, JobMore, KeptPage, LetterGroups, MessageQuery, NodeInfo, Probe, ProblemAt,
-        SampleOf, Selection, SendAgain, SentAgain, SinkOrder, TapQuery, Tapped, Timeline, Trace,
-        WorkflowStatus, extended,
+        Backlog, Changed, Cluster, Connector, CourseQuery, Database, DatabaseChange, DeadLetter,
+        DeadLetterPage, DeadLetterQuery, Direction, Discovery, EndpointClaim, Error, ErrorKind,
+        EventQuery, History, Job, JobMore, KeptPage, LetterGroups, MessageQuery, NodeInfo, Probe,
+        ProblemAt, SampleOf, Selection, SendAgain, SentAgain, SinkOrder, TapQuery, Tapped,
+        Timeline, Trace, WorkflowStatus, extended,
     },
 };
 use hermod_sdk::{Message, SourceCommand, access::ResourceUse};
@@ -29,7 +29,9 @@ use super::{
     catalog::{self, Probed},
     core::Core,
     error::store,
-    hands, history, jobs, kept, members, probe,
+    grpc_sources, hands, history, jobs, kept, members,
+    metadata::DatabaseSettings,
+    probe,
     question::{self, Work},
     reads::CONNECTORS,
     standing::{self, Owner},
@@ -46,7 +48,7 @@ pub(super) struct ApiView {
     pub(super) core: Arc<Core>,
     pub(super) answerer: Arc<Answerer>,
     pub(super) server: Arc<ServerView>,
-    pub(super) database: Database,
+    pub(super) database: DatabaseSettings,
     pub(super) logs: LogRing,
     pub(super) data_dir: PathBuf,
 }
@@ -137,7 +139,19 @@ impl Platform for ApiView {
     }
 
     fn database(&self) -> Database {
-        self.database.clone()
+        self.database.current()
+    }
+
+    fn pending_database(&self) -> Option<DatabaseChange> {
+        self.database.pending()
+    }
+
+    async fn test_database(&self, wanted: &Database) -> Result<DatabaseChange, Error> {
+        self.database.test(&self.core.metadata, wanted).await
+    }
+
+    async fn save_database(&self, wanted: &Database) -> Result<DatabaseChange, Error> {
+        self.database.save(&self.core.metadata, wanted).await
     }
 
     fn connectors(&self) -> &[Connector] {
@@ -153,6 +167,7 @@ impl Platform for ApiView {
         let decrypted = self.core.unsealed_bundle(bundle.clone());
         let mut found = catalog::validate(decrypted.as_ref().unwrap_or(bundle));
         found.extend(self.core.reads.refuse(bundle));
+        found.extend(grpc_sources::warning(&self.server, bundle));
         found
     }
 

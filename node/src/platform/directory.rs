@@ -1,16 +1,17 @@
 //! The directory of workflow documents: what in it is valid, and what is said of the rest.
 
-use std::{collections::BTreeMap, path::PathBuf};
+use std::{collections::BTreeMap, convert::Infallible, path::PathBuf};
 
 use hermod_api::Code;
 use hermod_engine::WorkflowPlan;
 
-use super::identity;
+use super::{core::Core, identity, provision};
 use crate::{
     bundle::{self, Checks, Finding, Severity, Valid},
     config::Config,
     failure::{Detail, Failure},
     node::announce,
+    reload::Reloads,
 };
 
 /// What a directory says.
@@ -64,6 +65,30 @@ impl Directory {
     pub(super) fn plans(&self) -> Vec<&WorkflowPlan> {
         let documents = self.documents.iter();
         documents.map(|(_, valid)| &valid.checked.plan).collect()
+    }
+}
+
+/// Brings the directory into the store again at each SIGHUP, by the same rules as at a start. What fails leaves the workflows
+/// as they are.
+pub(super) async fn follow_reloads(core: &Core, mut reloads: Reloads) -> Infallible {
+    loop {
+        let config = reloads.next().await;
+        if !core.mode.has_worker() || config.workflows.is_none() {
+            continue;
+        }
+        let reloaded = async {
+            let read = tokio::task::spawn_blocking(move || Directory::read(&config)).await;
+            let directory = read.map_err(|error| Failure::new(Code::Document, error))??;
+            provision::provision(core, &directory).await
+        };
+        match reloaded.await {
+            Ok(ids) => tracing::info!(workflows = ids.len(), "workflows directory reloaded"),
+            Err(failure) => tracing::error!(
+                code = failure.code.text(),
+                error = failure.message,
+                "the workflows directory cannot be reloaded; running workflows are not affected"
+            ),
+        }
     }
 }
 

@@ -2,16 +2,16 @@
 
 use std::{net::SocketAddr, sync::Arc};
 
-use hermod_api::{
-    Api, ApiOptions, Code, Hsts, Limits, LogRing, Server, Ui, WorkerDock, platform::Database,
-};
+use hermod_api::{Api, ApiOptions, Code, Hsts, Limits, LogRing, Server, Ui, WorkerDock};
 use tokio_util::sync::CancellationToken;
 
-use super::{answerer::Answerer, api_view::ApiView, core::Core, dock::Dock, metadata};
+use super::{
+    answerer::Answerer, api_view::ApiView, core::Core, dock::Dock, metadata::DatabaseSettings,
+};
 use crate::{
-    config::{Config, GrpcPort},
+    config::Config,
     failure::Failure,
-    node::{self, ServerView, Site},
+    node::{self, GrpcIngress, ServerView, Site},
 };
 
 /// What the API shows beside the store.
@@ -35,10 +35,7 @@ pub(super) fn api(
         core: core.clone(),
         answerer,
         server,
-        database: Database {
-            kind: config.db_type.clone(),
-            conn: metadata::shown(config),
-        },
+        database: DatabaseSettings::new(config),
         logs: front.logs,
         data_dir: config.data_dir.clone(),
     };
@@ -71,15 +68,18 @@ pub(super) async fn server(
     };
     let mut options = hermod_api::Options::new(SocketAddr::new(config.listen, port));
     options.connections_max = config.connections_max;
-    options.grpc = grpc_address(config).await;
+    let grpc = GrpcIngress::of_platform(config).await;
+    options.grpc = grpc.address();
+    view.set_grpc_ingress(grpc);
     let mut limits = Limits::default();
     limits.idle_timeout = config.idle_timeout;
     let mut entrances = node::entrances(config)?;
     entrances.workers = dock.map(|dock| dock as Arc<dyn WorkerDock>);
     let tls = entrances.tls.clone();
     let server = Server::with_entrances(options, limits, entrances, view, api).await;
-    let server = server.map_err(|error| Failure::new(error.code(), error))?;
+    let server = server.map_err(node::bind_failure)?;
     let site = Site::of(&server, config, tls.as_ref());
+    core.metadata.http_port.get_or_init(|| site.address.port());
     Ok((server, site))
 }
 
@@ -94,22 +94,4 @@ async fn worker_port(config: &Config) -> u16 {
         return 0;
     }
     port
-}
-
-/// Returns where gRPC push ingress is to listen.
-async fn grpc_address(config: &Config) -> Option<SocketAddr> {
-    /// Where gRPC servers listen by custom.
-    const USUAL: u16 = 50051;
-    let port = match config.grpc_port {
-        GrpcPort::Off => return None,
-        GrpcPort::Is(port) => port,
-        GrpcPort::Usual => USUAL,
-    };
-    let address = SocketAddr::new(config.listen, port);
-    if config.grpc_port == GrpcPort::Usual && tokio::net::TcpListener::bind(address).await.is_err()
-    {
-        tracing::warn!(%address, "another process has the usual port of gRPC; there is no gRPC push ingress; choose another with `grpc_port`");
-        return None;
-    }
-    Some(address)
 }

@@ -20,7 +20,7 @@ use tokio::{
 use tokio_util::sync::CancellationToken;
 
 use super::{answerer::Answerer, core::Core, worker};
-use crate::dead_letters::json;
+use crate::{data_dir::reserve::is_disk_full, dead_letters::json};
 
 /// Between two looks, each of which is kept, while nothing is the matter.
 const LOOK_EVERY: Duration = Duration::from_secs(5);
@@ -91,9 +91,17 @@ impl Keeper {
         stop: CancellationToken,
     ) {
         // Not to be read is no reason not to work.
-        let book = match self.book.get_or_try_init(|| Book::open(&self.path)).await {
-            Ok(book) => book,
-            Err(error) => return tracing::error!(%error, "no history is kept"),
+        let book = loop {
+            match self.book.get_or_try_init(|| Book::open(&self.path)).await {
+                Ok(book) => break book,
+                // I8: history is kept again once there is disk space.
+                Err(_) if self.path.parent().is_some_and(is_disk_full) => {
+                    if stop.run_until_cancelled(sleep(LOOK_EVERY)).await.is_none() {
+                        return;
+                    }
+                }
+                Err(error) => return tracing::error!(%error, "no history is kept"),
+            }
         };
         let mut looks = Looks {
             recorder: Recorder::new(&core.name),

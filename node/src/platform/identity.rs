@@ -1,11 +1,14 @@
 //! Who this process is to leases: the node's id, and how many times its directory was opened.
 
-use std::{fs, io, path::Path};
+use std::{fs, io, os::unix::fs::FileExt as _, path::Path};
 
 use hermod_api::Code;
 use hermod_storage::Owner;
 
-use crate::{data_dir::write_line, failure::Failure};
+use crate::{
+    data_dir::{file_failure, is_out_of_space, write_line},
+    failure::Failure,
+};
 
 /// Name of the file in the data directory: the node's id in hexadecimal, and the number of its starts.
 const FILE: &str = "NODE";
@@ -27,12 +30,7 @@ pub(super) fn node_of(directory: &Path) -> Option<u64> {
 /// The number is on disk before it is used: who holds the directory's lock has the highest.
 pub(super) fn begin(directory: &Path, raft: Option<u64>) -> Result<Owner, Failure> {
     let path = directory.join(FILE);
-    let unusable = |error: io::Error| {
-        Failure::new(
-            Code::DirectoryUnusable,
-            format!("`{}`: {error}", path.display()),
-        )
-    };
+    let unusable = |error: io::Error| file_failure(&path, &error);
     let known = match fs::read_to_string(&path) {
         Ok(text) => Some(parse(&text).ok_or_else(|| {
             let message = format!("`{}` holds no node id and number of starts", path.display());
@@ -48,8 +46,19 @@ pub(super) fn begin(directory: &Path, raft: Option<u64>) -> Result<Owner, Failur
         start: known.map_or(1, |(_, start)| start + 1),
     };
     let line = format!("{:016x} {}", owner.node, owner.start);
-    write_line(directory, FILE, &line).map_err(unusable)?;
+    let written = match write_line(directory, FILE, &line) {
+        Err(error) if known.is_some() && is_out_of_space(&error) => overwrite(&path, &line),
+        written => written,
+    };
+    written.map_err(unusable)?;
     Ok(owner)
+}
+
+/// I8: needs no new disk block. The line lies within one sector, so a crash leaves the old or the new one.
+fn overwrite(path: &Path, line: &str) -> io::Result<()> {
+    let file = fs::File::options().write(true).open(path)?;
+    file.write_all_at(format!("{line}\n").as_bytes(), 0)?;
+    file.sync_all()
 }
 
 fn parse(text: &str) -> Option<(u64, u64)> {

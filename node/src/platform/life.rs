@@ -114,6 +114,9 @@ pub(super) async fn sign(core: &Core, leaves: bool) -> Option<Operation> {
     } else {
         document.remove(AFAR);
     }
+    if let Some(port) = core.metadata.http_port.get() {
+        document.insert("port".to_owned(), (*port).into());
+    }
     document.extend(core.labels.clone());
     let expect = present.map_or(Expect::Absent, |object| Expect::Version(object.version));
     let document = Value::Object(document).to_string();

@@ -2,35 +2,78 @@
 
 use std::time::Duration;
 
+use futures_util::future::join_all;
 use hermod_api::platform::{Cluster, Member};
 use hermod_storage::{Raft, Role, registry::Worker};
 use serde_json::Value;
+use tokio::time::timeout;
 
 use super::{
-    core::{Core, hex},
+    core::{Core, hex, of_hex},
     life, peers,
     question::{self, Work},
 };
 
 /// A voter that was not heard for so long is not counted on; the pages count the same.
-const HEARD_MAX: Duration = Duration::from_millis(1_500);
+const HEARD_MAX: Duration = Cluster::HEARD_MAX;
+
+/// How long a member may take to answer before it counts as unreachable.
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Describes the cluster, as the leader sees it if it answers, and else as this node does.
 pub(super) async fn cluster(core: &Core) -> Cluster {
-    let leader = match &core.metadata.raft {
-        Some(raft) => raft.status().leader.filter(|leader| *leader != raft.id()),
-        None => None,
+    let Some(raft) = &core.metadata.raft else {
+        return as_seen_here(core).await;
     };
-    if let Some(leader) = leader
-        && let Some(peer) = peers::find(core, leader).await
-        && let Ok(cluster) = question::ask::<Cluster>(core, &peer, Work::Cluster).await
+    let leader = raft.status().leader;
+    let mut cluster = if leader == Some(raft.id()) {
+        as_seen_here(core).await
+    } else if let Some(leader) = leader
+        && let Some(cluster) = ask(core, leader).await
+        && is_led_by(&cluster, leader)
     {
-        return Cluster {
+        Cluster {
             node: core.name.clone(),
             ..cluster
-        };
+        }
+    } else {
+        poll_members(core).await
+    };
+    // Raft notices a lost majority only after its election timeout.
+    if !cluster.hears_majority() {
+        (cluster.writable, cluster.survives) = (false, 0);
     }
-    as_seen_here(core).await
+    cluster
+}
+
+fn is_led_by(cluster: &Cluster, node: u64) -> bool {
+    let is_leader = |member: &Member| member.role == "leader" && member.id == hex(node);
+    cluster.members.iter().any(is_leader)
+}
+
+async fn ask(core: &Core, node: u64) -> Option<Cluster> {
+    let peer = peers::find(core, node).await?;
+    let answer = timeout(ANSWER_TIMEOUT, question::ask(core, &peer, Work::Cluster));
+    answer.await.ok()?.ok()
+}
+
+/// Asks every member. Followers do not hear each other, so without a leader that is the only way to tell an election from a
+/// lost quorum.
+async fn poll_members(core: &Core) -> Cluster {
+    let mut cluster = as_seen_here(core).await;
+    let polls = cluster.members.iter_mut().map(|member| async move {
+        let Some(node) = of_hex(&member.id).filter(|node| *node != core.owner.node) else {
+            return;
+        };
+        member.heard_ms_ago = match ask(core, node).await {
+            Some(_) => Some(0),
+            None => member
+                .heard_ms_ago
+                .filter(|ago| Duration::from_millis(*ago) >= HEARD_MAX),
+        };
+    });
+    join_all(polls.collect::<Vec<_>>()).await;
+    cluster
 }
 
 /// Describes the cluster as this node sees it.

@@ -1,6 +1,7 @@
 //! The metadata store of a node: opened as the configuration says, with the key that seals its secrets.
 
 mod afar;
+mod change;
 mod founding;
 mod key;
 mod near;
@@ -30,12 +31,13 @@ use super::lines::Lines;
 use crate::journal::STORE as STORE_FILE;
 use crate::{
     config::{Config, database},
-    data_dir::{DataDir, store_of, write_line},
+    data_dir::{DataDir, file_failure, store_of, write_line},
     failure::Failure,
     shell,
 };
 use afar::Afar;
 pub(super) use afar::{Greeting, Platform};
+pub(super) use change::{DatabaseSettings, apply_pending_move};
 pub(crate) use founding::{
     NewKey, found_store, place_of_store, rekey, rekey_store, store_key, swap,
 };
@@ -60,6 +62,8 @@ pub(super) struct Metadata {
     pub(super) lines: Arc<Lines>,
     /// Where other nodes reach this one.
     address: OnceLock<String>,
+    /// The port of this node's HTTP server, once it listens.
+    pub(super) http_port: OnceLock<u16>,
     /// How the store calls itself, where its place says something else.
     name: OnceLock<String>,
     /// Where nobody has said how nodes that share the database reach each other.
@@ -195,6 +199,7 @@ impl Metadata {
             channel: lines.clone(),
             lines,
             address: address.map_or_else(OnceLock::new, OnceLock::from),
+            http_port: OnceLock::new(),
             name: OnceLock::new(),
             near,
             wire: tasks,
@@ -219,6 +224,7 @@ impl Metadata {
             channel: lines.clone(),
             lines,
             address: OnceLock::new(),
+            http_port: OnceLock::new(),
             name: OnceLock::new(),
             near: None,
             wire,
@@ -357,15 +363,6 @@ impl Metadata {
     }
 }
 
-/// Returns where the database is; nothing for a store that needs none.
-fn conn(config: &Config) -> &str {
-    match config.db_type.as_str() {
-        "sqlite" if config.db_conn.is_empty() => "hermod.db",
-        "raft" => "",
-        _ => &config.db_conn,
-    }
-}
-
 /// Returns where the database is, for people: without a password (I10).
 pub(super) fn shown(config: &Config) -> String {
     match server::dialect(&config.db_type) {
@@ -377,22 +374,18 @@ pub(super) fn shown(config: &Config) -> String {
 /// Refuses a store that is not the one that the data directory has worked with: its leases and epochs mean nothing here.
 fn belongs(config: &Config, directory: &Path, id: &str, is_new: bool) -> Result<(), Failure> {
     let path = directory.join(STORE_FILE);
-    let failed = |error: std::io::Error| {
-        Failure::new(
-            Code::DirectoryUnusable,
-            format!("`{}`: {error}", path.display()),
-        )
-    };
+    let failed = |error: std::io::Error| file_failure(&path, &error);
     match std::fs::read_to_string(&path) {
         Ok(known) if known.trim() == id && !config.platform_url.is_empty() => Ok(()),
         Ok(known) if known.trim() == id => {
             // The same store may be kept elsewhere by now.
-            let place = database::text(&config.db_type, conn(config));
-            let remembered = std::fs::read_to_string(directory.join(database::FILE));
-            match remembered {
-                Ok(text) if text.trim_end() == place => Ok(()),
-                _ => write_line(directory, database::FILE, &place).map_err(failed),
+            let place = database::text(&config.db_type, config.store_conn());
+            let source = database::previous(directory);
+            if source.is_some_and(|(kind, conn)| database::text(&kind, &conn) == place) {
+                // `db_config.yaml` names where a pending move is to go.
+                return Ok(());
             }
+            database::remember(directory, &place).map_err(failed)
         }
         Ok(known) => {
             let known = known.trim();
@@ -411,7 +404,7 @@ fn belongs(config: &Config, directory: &Path, id: &str, is_new: bool) -> Result<
         }
         Err(error) if error.kind() == std::io::ErrorKind::NotFound => {
             if config.platform_url.is_empty() {
-                let remembered = database::text(&config.db_type, conn(config));
+                let remembered = database::text(&config.db_type, config.store_conn());
                 write_line(directory, database::FILE, &remembered).map_err(failed)?;
             }
             write_line(directory, STORE_FILE, id).map_err(failed)

@@ -1,4 +1,4 @@
-//! Workflow documents of a directory, brought into the store at the start.
+//! Workflow documents of a directory, brought into the store at the start and at each SIGHUP.
 //!
 //! What files declare and what people edit live together. A file counts where it says something new: it becomes the next
 //! version of its workflow, which then runs or rests as the file says. What somebody had edited meanwhile is said, and stays in
@@ -121,7 +121,7 @@ async fn bring(core: &Core, directory: &Directory) -> Result<Vec<String>, Error>
                     workflow = id,
                     file = arrival.file,
                     problems,
-                    "a document is left out until every member reads it; start this node again then"
+                    "a document is left out until every member reads it; send this node SIGHUP then"
                 );
             }
             // Nothing goes on without the store.

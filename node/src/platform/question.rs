@@ -30,6 +30,8 @@ pub(super) enum Question {
 pub(super) enum Work {
     /// The cluster, as the node sees it.
     Cluster,
+    /// Its metrics, in Prometheus' text format.
+    Metrics,
     /// How a workflow is that runs there.
     Status { workflow: String },
     /// What has taken an edge of one that runs there.

@@ -1,20 +1,29 @@
 //! What is around this node, as its HTTP server sees it: other nodes, the metadata store, leases.
 
-use std::sync::Arc;
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use async_trait::async_trait;
 use hermod_api::{Forward, Forwarded, Heard, LeaseState, Listen, StoreState, Whereabouts, Workers};
 use hermod_sdk::PushProtocol;
-use hermod_storage::Role;
+use hermod_storage::{
+    Kind, Read, Role,
+    registry::{self, Entity},
+};
 
-use super::{core::Core, listening::Listener, peers, push::Forwarder};
+use super::{
+    core::Core, listening::Listener, peers, push::Forwarder, remote_metrics::RemoteMetrics,
+};
 use crate::node::Surroundings;
+
+/// How long `/readyz` waits for the store to list the leases.
+const LEASE_CHECK_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// What is around this node.
 pub(super) struct ServerSurroundings {
     pub(super) core: Arc<Core>,
     pub(super) forwarder: Forwarder,
     pub(super) listener: Listener,
+    pub(super) remote_metrics: RemoteMetrics,
     pub(super) leases_required: bool,
 }
 
@@ -69,15 +78,49 @@ impl Surroundings for ServerSurroundings {
         }
     }
 
-    fn leases(&self) -> Option<LeaseState> {
-        if !self.core.mode.has_worker() {
-            return None;
-        }
-        let (owned, renewed) = self.core.leases.state();
-        Some(LeaseState {
+    async fn leases(&self) -> LeaseState {
+        let (owned, renewed) = if self.core.mode.has_worker() {
+            self.core.leases.state()
+        } else {
+            let checked = tokio::time::timeout(LEASE_CHECK_TIMEOUT, workflow_leases(&self.core));
+            let checked = checked.await.ok().and_then(Result::ok);
+            checked.unwrap_or((0, false))
+        };
+        LeaseState {
             owned,
             renewed,
             required: self.leases_required,
-        })
+        }
     }
+
+    async fn with_remote_metrics(&self, local: String) -> String {
+        if !self.core.mode.has_api() {
+            return local;
+        }
+        self.remote_metrics.add_to(&self.core, local).await
+    }
+}
+
+/// Returns how many workflows are leased to a worker, and whether every active one is, apart from those that have completed.
+async fn workflow_leases(core: &Core) -> Result<(usize, bool), registry::Error> {
+    let (leases, now_ms) = (
+        core.store().leases(Read::Local).await?,
+        core.store().now_ms(),
+    );
+    let owned: BTreeSet<&str> = leases
+        .iter()
+        .filter(|lease| lease.live_owner(now_ms).is_some())
+        .filter_map(|lease| registry::workflow_of(&lease.name))
+        .collect();
+    for workflow in core.registry().all(Kind::Workflow).await? {
+        let id: &str = &workflow.key.id;
+        if owned.contains(id) || !Entity::read(&workflow)?.is("active") {
+            continue;
+        }
+        let status = core.registry().find(Kind::Status, id).await?;
+        if status.is_none_or(|status| status.text("state") != Some("completed")) {
+            return Ok((owned.len(), false));
+        }
+    }
+    Ok((owned.len(), true))
 }

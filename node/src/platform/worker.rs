@@ -353,7 +353,13 @@ impl Worker {
                 ended: self.ended.0.clone(),
                 turns: self.turns.clone(),
             };
-            self.begin(id.clone(), start.run(id, wanted));
+            self.begin(id.clone(), async move {
+                let (core, server) = (&start.core, &start.view);
+                match super::grpc_sources::check(core, server, &id, wanted.document()).await {
+                    Ok(()) => start.run(id, wanted).await,
+                    Err(reason) => Done::NotStarted(id, wanted, reason),
+                }
+            });
         }
     }
 

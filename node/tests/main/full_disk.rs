@@ -12,11 +12,11 @@ use crate::{
 };
 
 /// A file system of its own, unmounted when the test ends.
-struct Mount(PathBuf);
+pub(crate) struct Mount(PathBuf);
 
 impl Mount {
     /// Returns `None` where this user may not mount.
-    fn new(path: &Path, size: &str) -> Option<Self> {
+    pub(crate) fn new(path: &Path, size: &str) -> Option<Self> {
         fs::create_dir(path).unwrap();
         let options = format!("size={size},mode=0700");
         let mounted = Command::new("mount")

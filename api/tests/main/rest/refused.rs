@@ -218,13 +218,13 @@ async fn whoever_connects_first_cannot_make_the_administrator() {
 }
 
 #[tokio::test]
-async fn the_database_is_not_changed_over_the_api() {
+async fn a_platform_that_cannot_change_its_database_refuses_and_the_attempt_is_audited() {
     let (desk, ann) = Desk::administered().await;
-    let body = json!({"type": "sqlite", "conn": "/tmp/other.db"});
-    assert_eq!(
-        desk.post(&ann, "/api/config/database", &body).await.status,
-        405
-    );
+    let body = json!({"type": "sqlite", "conn": "other.db"}).to_string();
+    let refused = desk.send(&ann, "PUT", "/api/config/database", &body).await;
+    assert_eq!(refused.status, 422);
+    let audit = desk.get(&ann, "/api/audit").await.json().to_string();
+    assert!(audit.contains("database.test") && !audit.contains("database.update"));
 }
 
 #[tokio::test]

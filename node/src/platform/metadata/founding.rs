@@ -9,10 +9,10 @@ use hermod_storage::{
 };
 use serde_json::json;
 
-use super::{STORE_FILE, conn, key, server, shown, sqlite, unusable};
+use super::{STORE_FILE, key, server, shown, sqlite, unusable};
 use crate::{
     config::{Config, database},
-    data_dir::{self, DataDir, store_of, write_line},
+    data_dir::{self, DataDir, file_failure, store_of},
     failure::Failure,
     platform::identity,
     shell,
@@ -62,11 +62,9 @@ pub(crate) async fn found_store(
             })?;
         }
     }
-    let place = database::text(&config.db_type, conn(config));
-    write_line(directory, database::FILE, &place).map_err(|error| {
-        let message = format!("`{}`: {error}", directory.join(database::FILE).display());
-        Failure::new(Code::DirectoryUnusable, message)
-    })
+    let place = database::text(&config.db_type, config.store_conn());
+    database::remember(directory, &place)
+        .map_err(|error| file_failure(&directory.join(database::FILE), &error))
 }
 
 /// Returns where the store is, for people.

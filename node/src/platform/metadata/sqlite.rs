@@ -10,12 +10,12 @@ use std::{
 use hermod_api::Code;
 use hermod_storage::{Sqlite, SqliteError, SqliteOptions};
 
-use super::{STORE_FILE, conn, unusable, wrong};
+use super::{STORE_FILE, unusable, wrong};
 use crate::{config::Config, failure::Failure};
 
 /// Returns where the file is, with a directory for it.
 pub(super) fn options(config: &Config, directory: &Path) -> Result<SqliteOptions, Failure> {
-    let mut options = SqliteOptions::parse(conn(config)).map_err(wrong)?;
+    let mut options = SqliteOptions::parse(config.store_conn()).map_err(wrong)?;
     options.path = place(directory, &options.path);
     options.busy_timeout = config.sqlite_busy_timeout;
     make_parent(&options.path).map_err(|error| {
@@ -46,7 +46,7 @@ pub(super) async fn open(config: &Config, directory: &Path) -> Result<Sqlite, Fa
 
 /// A relative path counts from the data directory. A file that lies below the working directory and not there is used where it
 /// is: earlier versions made it so.
-fn place(directory: &Path, path: &Path) -> PathBuf {
+pub(super) fn place(directory: &Path, path: &Path) -> PathBuf {
     let own = directory.join(path);
     if path.is_absolute() || own.exists() || !path.is_file() {
         return own;

@@ -1,0 +1,88 @@
+//! Disk space that a node sets aside for starting on a full disk (I8).
+//!
+//! The data log and the Raft log preallocate their own files. A start also needs a few new blocks: SQLite's `-shm` and `-wal`
+//! files, and the small files that are replaced by renaming. Deleting the reserve frees them.
+
+use std::{
+    fs::{self, File},
+    io,
+    os::unix::fs::OpenOptionsExt as _,
+    path::{Path, PathBuf},
+    time::Duration,
+};
+
+use rustix::fs::{FallocateFlags, fallocate, statvfs};
+use tokio_util::sync::CancellationToken;
+
+/// Name of the file in the data directory.
+const FILE: &str = "RESERVE";
+
+/// Its size, and at most 1/32 of the file system.
+const RESERVE_BYTES: u64 = 8 << 20;
+
+/// A disk with less free space counts as full.
+const FULL_BELOW_BYTES: u64 = 1 << 20;
+
+/// How often a missing reserve is tried again.
+const RETRY: Duration = Duration::from_secs(2);
+
+/// Returns whether the file system of `path` is out of blocks or inodes.
+pub(crate) fn is_disk_full(path: &Path) -> bool {
+    statvfs(path).is_ok_and(|disk| {
+        // File systems without a fixed size or inode table report totals of 0.
+        let no_blocks = disk.f_bavail.saturating_mul(disk.f_frsize) < FULL_BELOW_BYTES;
+        (disk.f_blocks > 0 && no_blocks) || (disk.f_files > 0 && disk.f_favail == 0)
+    })
+}
+
+/// If the disk is full, logs that and frees the reserve.
+pub(crate) fn release_if_disk_full(directory: &Path) {
+    if !is_disk_full(directory) {
+        return;
+    }
+    let reserve_released = fs::remove_file(directory.join(FILE)).is_ok();
+    tracing::warn!(
+        data_dir = %directory.display(),
+        reserve_released,
+        "the disk is full; sources are held back when the reserved space is used up, and resume by themselves once space is freed"
+    );
+}
+
+/// Creates the reserve as soon as the disk can spare it. Returns when it exists, or at `stop`.
+pub(crate) async fn replenish(directory: PathBuf, stop: CancellationToken) {
+    loop {
+        let directory = directory.clone();
+        let created = tokio::task::spawn_blocking(move || create(&directory)).await;
+        match created.map_err(io::Error::other).flatten() {
+            Ok(()) => return,
+            Err(error) if super::is_out_of_space(&error) => {}
+            Err(error) => {
+                return tracing::debug!(%error, "no disk space can be reserved on this file system");
+            }
+        }
+        let pause = tokio::time::sleep(RETRY);
+        if stop.run_until_cancelled(pause).await.is_none() {
+            return;
+        }
+    }
+}
+
+fn create(directory: &Path) -> io::Result<()> {
+    let (path, disk) = (directory.join(FILE), statvfs(directory)?);
+    let bytes = RESERVE_BYTES.min(disk.f_blocks.saturating_mul(disk.f_frsize) / 32);
+    if fs::metadata(&path).is_ok_and(|file| file.len() >= bytes) {
+        return Ok(());
+    }
+    // The reserve must not be what fills the disk.
+    if disk.f_bavail.saturating_mul(disk.f_frsize) < 2 * bytes + FULL_BELOW_BYTES {
+        return Err(io::ErrorKind::StorageFull.into());
+    }
+    let mut options = File::options();
+    options.write(true).create(true).truncate(true).mode(0o600);
+    let file = options.open(&path)?;
+    if let Err(error) = fallocate(&file, FallocateFlags::empty(), 0, bytes) {
+        fs::remove_file(&path)?;
+        return Err(error.into());
+    }
+    file.sync_all()
+}

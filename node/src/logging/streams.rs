@@ -1,0 +1,168 @@
+//! Standard error and standard output of this process. A node writes to them through queues; commands write directly.
+
+use std::{
+    backtrace::{Backtrace, BacktraceStatus},
+    io::{self, Write},
+    panic::PanicHookInfo,
+    sync::{
+        OnceLock,
+        atomic::{AtomicBool, Ordering},
+    },
+    time::Duration,
+};
+
+use prometheus::{
+    IntCounter, Registry,
+    core::{Collector, Desc},
+    proto::MetricFamily,
+};
+
+use super::{json_line, queue::LineQueue, timestamp};
+
+/// How much may wait for the reader of standard error (I9).
+const STDERR_BYTES: usize = 8 << 20;
+
+/// How much may wait for the reader of standard output: only the start-up banner goes there.
+const STDOUT_BYTES: usize = 1 << 20;
+
+/// How long an exiting node waits for the reader of standard error.
+const EXIT_DEADLINE: Duration = Duration::from_secs(2);
+
+/// How long the banner, or the message of a panic that may end in an abort, waits to be written.
+const BRIEF_DEADLINE: Duration = Duration::from_millis(250);
+
+struct Queues {
+    stderr: LineQueue,
+    stdout: LineQueue,
+}
+
+static QUEUES: OnceLock<Queues> = OnceLock::new();
+
+/// Whether drop notices and panics are written as JSON, like the rest of the log.
+static IS_JSON: AtomicBool = AtomicBool::new(false);
+
+/// Flushes the queues when it is dropped, also by a panic of the main thread.
+#[must_use = "the queues are flushed when it is dropped"]
+pub(crate) struct FlushOnExit;
+
+impl Drop for FlushOnExit {
+    fn drop(&mut self) {
+        if let Some(queues) = QUEUES.get() {
+            queues.stdout.flush(BRIEF_DEADLINE);
+            queues.stderr.flush(EXIT_DEADLINE);
+        }
+    }
+}
+
+/// From here on no thread of the process waits for a reader of the log (I13).
+pub(crate) fn start_queues() -> io::Result<()> {
+    let notice = |dropped: u64| {
+        let message = format!(
+            "dropped {dropped} log lines because standard error was blocked or not writable"
+        );
+        own_line("WARN", &message)
+    };
+    let banner_notice = |dropped: u64| format!("({dropped} lines dropped)");
+    let queues = Queues {
+        stderr: LineQueue::start("stderr", io::stderr(), STDERR_BYTES, Box::new(notice))?,
+        stdout: LineQueue::start(
+            "stdout",
+            io::stdout(),
+            STDOUT_BYTES,
+            Box::new(banner_notice),
+        )?,
+    };
+    if QUEUES.set(queues).is_ok() {
+        // The default hook writes to standard error from the thread that panics.
+        std::panic::set_hook(Box::new(log_panic));
+    }
+    Ok(())
+}
+
+pub(super) fn set_json(is_json: bool) {
+    IS_JSON.store(is_json, Ordering::Relaxed);
+}
+
+/// Formats a line without `tracing`, which may be what has panicked, and whose filter must not hide it.
+fn own_line(level: &str, message: &str) -> String {
+    if IS_JSON.load(Ordering::Relaxed) {
+        let mut line = json_line(level, message);
+        line["target"] = "hermod".into();
+        return line.to_string();
+    }
+    format!("{} {level:>5} hermod: {message}", timestamp())
+}
+
+fn log_panic(panic: &PanicHookInfo<'_>) {
+    let thread = std::thread::current();
+    let mut message = format!("thread '{}' {panic}", thread.name().unwrap_or("unnamed"));
+    let backtrace = Backtrace::capture();
+    if backtrace.status() == BacktraceStatus::Captured {
+        message += &format!("\n{backtrace}");
+    }
+    if let Some(queues) = QUEUES.get() {
+        let line = own_line("ERROR", &message) + "\n";
+        queues.stderr.push(line.into_bytes());
+        queues.stderr.flush_unless_stalled(BRIEF_DEADLINE);
+    }
+}
+
+/// Queues a line for standard output. Returns `false` if this process has no queues.
+pub(crate) fn queue_for_stdout(text: &str) -> bool {
+    let Some(queues) = QUEUES.get() else {
+        return false;
+    };
+    queues.stdout.push(format!("{text}\n").into_bytes());
+    // Whoever sees "ready" in the log finds the banner printed.
+    queues.stdout.flush_unless_stalled(BRIEF_DEADLINE);
+    true
+}
+
+/// Standard error. Each write must be whole lines.
+pub(crate) struct Stderr;
+
+impl Write for Stderr {
+    fn write(&mut self, lines: &[u8]) -> io::Result<usize> {
+        match QUEUES.get() {
+            Some(queues) => queues.stderr.push(lines.to_vec()),
+            // There is nowhere to report that standard error is gone.
+            None => drop(io::stderr().write_all(lines)),
+        }
+        Ok(lines.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}
+
+/// Reads the number of dropped lines at each scrape.
+struct DroppedLines(IntCounter);
+
+impl DroppedLines {
+    fn counter() -> prometheus::Result<IntCounter> {
+        IntCounter::new(
+            "hermod_stderr_dropped_lines_total",
+            "Log lines dropped because standard error was blocked or not writable",
+        )
+    }
+}
+
+impl Collector for DroppedLines {
+    fn desc(&self) -> Vec<&Desc> {
+        self.0.desc()
+    }
+
+    fn collect(&self) -> Vec<MetricFamily> {
+        let (Some(queues), Ok(counter)) = (QUEUES.get(), Self::counter()) else {
+            return Vec::new();
+        };
+        counter.inc_by(queues.stderr.dropped_total());
+        counter.collect()
+    }
+}
+
+/// Adds the number of dropped log lines to the metrics.
+pub(crate) fn register_metrics(registry: &Registry) -> prometheus::Result<()> {
+    registry.register(Box::new(DroppedLines(DroppedLines::counter()?)))
+}
