@@ -1,6 +1,6 @@
 import { queryOptions } from "@tanstack/react-query";
 import { isLosslessNumber, parse, stringify } from "lossless-json";
-import { api, data, own } from "./client";
+import { api, data, own, type Schemas } from "./client";
 
 /** A setting. Numbers in its value keep their digits. */
 export interface Setting {
@@ -55,6 +55,21 @@ export const databaseQuery = queryOptions({
   queryKey: ["database"],
   queryFn: () => data(api.GET("/api/config/database")),
 });
+
+export type DatabaseDraft = Schemas["DatabaseDraft"];
+export type DatabaseChange = Schemas["DatabaseChange"];
+
+/** The saved database configuration that waits for a restart. */
+export const pendingDatabaseQuery = queryOptions({
+  queryKey: ["database", "pending"],
+  queryFn: () => data(api.GET("/api/config/database/pending")),
+});
+
+export const testDatabase = (body: DatabaseDraft) =>
+  data(api.POST("/api/config/database/test", { params: own, body }));
+
+export const saveDatabase = (body: DatabaseDraft) =>
+  data(api.PUT("/api/config/database", { params: own, body }));
 
 export const nodeQuery = queryOptions({
   queryKey: ["version"],

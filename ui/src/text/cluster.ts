@@ -10,6 +10,8 @@ export const cluster = {
     n === 0
       ? `Survives no further loss: if one of the ${grouped(voters)} voters is lost, nothing can be changed until it is back.`
       : `Survives ${grouped(n)} more ${n === 1 ? "loss" : "losses"} of ${grouped(voters)} voters.`,
+  quorumLost: (heard: number, voters: number) =>
+    `Quorum lost: this node reaches ${grouped(heard)} of ${grouped(voters)} voters, and ${grouped(Math.floor(voters / 2) + 1)} are needed. Start the missing voters, or restore the network to them.`,
   single: "Survives no loss: one node alone decides, and nothing can be changed while it is away.",
   noQuorum: "The store has no quorum of its own here: how many losses it survives is the database's affair.",
   readOnly: "No change is taken now",

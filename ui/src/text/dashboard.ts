@@ -63,13 +63,15 @@ export const dashboardText = {
     of: (heard: number, all: number) => `${heard} of ${plural(all, "node")}`,
     survives: (more: number) =>
       more === 0 ? "survives no loss" : `survives ${more} more ${more === 1 ? "loss" : "losses"}`,
+    quorumLost: "quorum lost",
     single: "1 node, no other to take over",
     shared: (nodes: number) => `${plural(nodes, "node")} on one database`,
     leader: (name: string) => `led by ${name}`,
     noLeader: "no leader is known",
     silent: (names: readonly string[]) =>
       `${names.join(", ")} ${names.length === 1 ? "does" : "do"} not answer.`,
-    readOnly: "Nothing can be changed now: a majority of the nodes does not answer. What runs goes on.",
+    readOnly:
+      "Nothing can be changed now: a majority of the nodes does not answer. Workflows stop when their leases expire.",
   },
   stranded: {
     title: (streams: number) => `${plural(streams, "backlog")} cannot be delivered from where they are`,

@@ -20,7 +20,29 @@ export const settingsText = {
     type: "Kind",
     conn: "Connection",
     none: "needs no connection",
-    hint: "A password in it is masked. It is configured where the node is started (--db-type, --db-conn).",
+    hint: "The store this node is using now. Its password is masked.",
+    change: "Change database",
+    types: {
+      raft: "Built-in (Raft)",
+      sqlite: "SQLite",
+      postgres: "PostgreSQL",
+      mysql: "MySQL or MariaDB",
+    },
+    examples: {
+      sqlite: "hermod.db",
+      postgres: "postgres://user:password@host:5432/hermod",
+      mysql: "user:password@tcp(host:3306)/hermod",
+    } as Readonly<Record<string, string>>,
+    intro:
+      "The connection is tested before anything is saved. The settings go to db_config.yaml in this node's data directory and take effect when the node restarts.",
+    pathHint: "A file on this node. A relative path starts in its data directory.",
+    passwordHint:
+      "Leave *** to keep the stored password. If you change anything else, enter the password again.",
+    test: "Test connection",
+    tested: "Connection succeeded",
+    saved: "Database settings saved",
+    pending: (type: string, conn: string) => `Restart this node to switch to ${type}${conn && ` at ${conn}`}`,
+    cancel: "Cancel change",
   },
   list: {
     title: "Settings of the platform",

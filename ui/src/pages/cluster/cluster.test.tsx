@@ -29,6 +29,14 @@ test("the quorum is said in words, and nothing is made up where the store has no
   expect(quorum(database)).toMatch(/no quorum of its own/);
 });
 
+test("a lost quorum is not described as one more loss away", () => {
+  const heard = (name: string) => ({ ...member(name), heard_ms_ago: 0 });
+  const lost = cluster({ writable: false, members: [heard("a"), member("b"), member("c")] });
+  expect(quorum(lost)).toMatch(/^Quorum lost: this node reaches 1 of 3 voters, and 2 are needed/);
+  const electing = cluster({ writable: false, members: [heard("a"), heard("b"), member("c")] });
+  expect(quorum(electing)).toMatch(/^Survives no further loss/);
+});
+
 const backlog = (stream: string, over: Partial<Backlog>): Backlog => ({
   workflow: "orders",
   stream,

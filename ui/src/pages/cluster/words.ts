@@ -1,11 +1,14 @@
 import type { Backlog, Cluster } from "../../api/cluster";
 import { grouped } from "../../format/numbers";
 import { cluster as words } from "../../text/cluster";
+import { isHeard } from "../dashboard/quorum";
 
-/** Says in words how many losses the cluster survives. */
+/** Says in words how many losses the cluster survives, or that its quorum is lost. */
 export function quorum(cluster: Cluster): string {
   if (cluster.term == null) return words.noQuorum;
   const voters = cluster.members.filter((member) => member.voter).length;
+  const heard = cluster.members.filter((member) => member.voter && isHeard(member)).length;
+  if (!cluster.writable && heard * 2 <= voters) return words.quorumLost(heard, voters);
   return voters === 1 ? words.single : words.survives(cluster.survives, voters);
 }
 

@@ -30,9 +30,7 @@ test("D6: a node that nobody hears is not counted on, and what is not known is n
   const members = [member("a", 0), member("b", 9_000), member("c", null)];
   const said = quorum(cluster({ members, survives: 0, leader: null, writable: false }));
   expect(said.alarming).toBe(true);
-  expect(said.sentence).toContain(
-    "1 of 3 nodes, survives no loss, no leader is known. Nothing can be changed",
-  );
+  expect(said.sentence).toContain("1 of 3 nodes, quorum lost, no leader is known. Nothing can be changed");
   expect(said.sentence).toMatch(/^b, c do not answer\. 1 of 3/);
 });
 

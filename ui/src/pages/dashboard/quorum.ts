@@ -6,6 +6,9 @@ export type Cluster = Schemas["Cluster"];
 /** So long a node that is heard may have been silent; the node counts on no longer either. */
 const HEARD_MS = 1_500;
 
+/** Whether a voter counts towards the quorum. */
+export const isHeard = ({ heard_ms_ago: ago }: Cluster["members"][number]) => ago != null && ago < HEARD_MS;
+
 export interface Quorum {
   /** Whether somebody should look. */
   readonly alarming: boolean;
@@ -21,14 +24,14 @@ export function quorum({ members, survives, leader, writable }: Cluster): Quorum
     const shared = words.shared(members.length);
     return { alarming: !writable, sentence: writable ? shared : `${shared}. ${words.readOnly}` };
   }
-  const silent = voters.filter(({ heard_ms_ago: ago }) => ago == null || ago >= HEARD_MS);
+  const silent = voters.filter((voter) => !isHeard(voter));
   const heard = voters.length - silent.length;
   const parts =
     voters.length === 1 && members.length === 1
       ? [words.single]
       : [
           words.of(heard, voters.length),
-          words.survives(survives),
+          !writable && heard * 2 <= voters.length ? words.quorumLost : words.survives(survives),
           leader == null ? words.noLeader : words.leader(leader),
         ];
   // Which one is away comes first: that is where somebody has to look.

@@ -1,4 +1,4 @@
-import { Paper, SimpleGrid, Stack, Text, Title } from "@mantine/core";
+import { Paper, SimpleGrid, Stack, Title } from "@mantine/core";
 import { useQuery } from "@tanstack/react-query";
 import type { ReactNode } from "react";
 import { databaseQuery, nodeQuery } from "../../api/settings";
@@ -8,6 +8,7 @@ import { Needs } from "../../parts/Needs";
 import { Page } from "../../parts/Page";
 import { settingsText } from "../../text/settings";
 import { AccessPolicy } from "./AccessPolicy";
+import { Database } from "./Database";
 import { Notifications } from "./Notifications";
 import { SettingsList } from "./SettingsList";
 
@@ -28,17 +29,12 @@ export function SettingsPage() {
   );
 }
 
-function Box({ title, hint, children }: { title: string; hint?: string; children: ReactNode }) {
+function Box({ title, children }: { title: string; children: ReactNode }) {
   return (
     <Paper withBorder p="md" component="section" aria-label={title}>
       <Stack gap="sm">
         <Title order={2}>{title}</Title>
         {children}
-        {hint && (
-          <Text size="sm" c="dimmed">
-            {hint}
-          </Text>
-        )}
       </Stack>
     </Paper>
   );
@@ -69,17 +65,8 @@ function Store() {
   const query = useQuery(databaseQuery);
   const words = settingsText.database;
   return (
-    <Box title={words.title} hint={words.hint}>
-      <Loaded query={query}>
-        {({ type, conn }) => (
-          <Facts
-            facts={[
-              [words.type, type],
-              [words.conn, conn || words.none],
-            ]}
-          />
-        )}
-      </Loaded>
+    <Box title={words.title}>
+      <Loaded query={query}>{(current) => <Database current={current} />}</Loaded>
     </Box>
   );
 }

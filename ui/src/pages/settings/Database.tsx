@@ -1,0 +1,48 @@
+import { Button, Group, Text } from "@mantine/core";
+import { useMutation, useQuery, useQueryClient } from "@tanstack/react-query";
+import { useState } from "react";
+import { pendingDatabaseQuery, saveDatabase } from "../../api/settings";
+import { Facts } from "../../parts/Facts";
+import { Failure } from "../../parts/Failure";
+import { settingsText } from "../../text/settings";
+import { ChangeNotice, DatabaseDialog } from "./DatabaseDialog";
+
+const words = settingsText.database;
+
+/** The metadata store in use, and a saved change that waits for a restart. */
+export function Database({ current }: { current: { type: string; conn: string } }) {
+  const client = useQueryClient();
+  const pending = useQuery(pendingDatabaseQuery).data?.pending;
+  const [editing, setEditing] = useState(false);
+  // Saving the settings in use cancels a pending change.
+  const cancel = useMutation({
+    mutationFn: () => saveDatabase(current),
+    onSuccess: () => client.invalidateQueries({ queryKey: pendingDatabaseQuery.queryKey }),
+  });
+  return (
+    <>
+      <Facts
+        facts={[
+          [words.type, current.type],
+          [words.conn, current.conn || words.none],
+        ]}
+      />
+      <Text size="sm" c="dimmed">
+        {words.hint}
+      </Text>
+      {pending && <ChangeNotice title={words.pending(pending.type, pending.conn)} change={pending} />}
+      {cancel.error && <Failure error={cancel.error} />}
+      <Group gap="xs">
+        <Button variant="default" onClick={() => setEditing(true)}>
+          {words.change}
+        </Button>
+        {pending && (
+          <Button variant="subtle" loading={cancel.isPending} onClick={() => cancel.mutate()}>
+            {words.cancel}
+          </Button>
+        )}
+      </Group>
+      {editing && <DatabaseDialog initial={pending ?? current} onClose={() => setEditing(false)} />}
+    </>
+  );
+}

@@ -1,0 +1,90 @@
+import { Alert, NativeSelect, Stack, Text, TextInput } from "@mantine/core";
+import { notifications } from "@mantine/notifications";
+import { useMutation, useQueryClient } from "@tanstack/react-query";
+import { useState } from "react";
+import { pendingDatabaseQuery, saveDatabase, testDatabase, type DatabaseChange } from "../../api/settings";
+import { Failure } from "../../parts/Failure";
+import { FormDialog } from "../../parts/FormDialog";
+import { Said } from "../../parts/Said";
+import { text } from "../../text/en";
+import { settingsText } from "../../text/settings";
+
+const words = settingsText.database;
+const TYPES = Object.entries(words.types).map(([value, label]) => ({ value, label }));
+
+/** Other names that the node accepts for a type. */
+const ALIASES: Readonly<Record<string, string>> = { postgresql: "postgres", mariadb: "mysql" };
+
+/** Says what happens to the existing state, and when. */
+export function ChangeNotice({ title, change }: { title: string; change: DatabaseChange }) {
+  return (
+    <Alert role="status" color={change.warnings.length > 0 ? "yellow" : "blue"} title={title}>
+      <Stack gap="xs">
+        {[change.message, ...change.warnings].map((line) => (
+          <Text key={line} size="sm">
+            <Said>{line}</Said>
+          </Text>
+        ))}
+      </Stack>
+    </Alert>
+  );
+}
+
+/** Changes the database configuration. Only settings that have passed the connection test can be saved. */
+export function DatabaseDialog({
+  initial,
+  onClose,
+}: {
+  initial: { type: string; conn: string };
+  onClose: () => void;
+}) {
+  const client = useQueryClient();
+  const [draft, setDraft] = useState({ type: ALIASES[initial.type] ?? initial.type, conn: initial.conn });
+  const test = useMutation({ mutationFn: () => testDatabase(draft) });
+  const save = useMutation({
+    mutationFn: () => saveDatabase(draft),
+    onSuccess: async () => {
+      await client.invalidateQueries({ queryKey: pendingDatabaseQuery.queryKey });
+      notifications.show({ message: words.saved, color: "teal" });
+      onClose();
+    },
+  });
+  const edit = (next: typeof draft) => {
+    setDraft(next);
+    test.reset();
+    save.reset();
+  };
+  const error = save.error ?? test.error;
+  return (
+    <FormDialog
+      title={words.change}
+      size="lg"
+      submit={test.data ? text.action.save : words.test}
+      pending={test.isPending || save.isPending}
+      onSubmit={() => (test.data ? save.mutate() : test.mutate())}
+      onClose={onClose}
+    >
+      <Text size="sm">{words.intro}</Text>
+      <NativeSelect
+        label={words.type}
+        data={TYPES}
+        data-autofocus
+        value={draft.type}
+        onChange={(event) => edit({ type: event.currentTarget.value, conn: "" })}
+      />
+      {draft.type !== "raft" && (
+        <TextInput
+          label={words.conn}
+          description={draft.type === "sqlite" ? words.pathHint : words.passwordHint}
+          placeholder={words.examples[draft.type]}
+          autoComplete="off"
+          spellCheck={false}
+          value={draft.conn}
+          onChange={(event) => edit({ ...draft, conn: event.currentTarget.value })}
+        />
+      )}
+      {test.data && <ChangeNotice title={words.tested} change={test.data} />}
+      {error && <Failure error={error} />}
+    </FormDialog>
+  );
+}
