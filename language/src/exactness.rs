@@ -48,13 +48,6 @@ fn object(inner: impl Strategy<Value = String>) -> impl Strategy<Value = String>
     })
 }
 
-/// The document as it is written once a field was changed.
-fn written(document: &str) -> String {
-    hermod_sdk::parse_json(document.as_bytes())
-        .unwrap()
-        .to_string()
-}
-
 /// Programs that add the field `~`, each in another way.
 static ADDING: LazyLock<Vec<Program>> = LazyLock::new(|| {
     let texts = [
@@ -76,9 +69,8 @@ proptest! {
 
     #[test]
     fn what_a_program_does_not_touch_leaves_as_it_came(document in object(value())) {
-        let whole = written(&document);
-        let end = if whole == "{}" { "" } else { "," };
-        let expected = format!("{}{end}\"~\":1}}", whole.strip_suffix('}').unwrap());
+        let end = if document == "{}" { "" } else { "," };
+        let expected = format!("{}{end}\"~\":1}}", document.strip_suffix('}').unwrap());
         for program in &*ADDING {
             let mut message = Message::new("m", document.clone());
             prop_assert_eq!(program.change(&mut message), Ok(Fate::GoesOn));

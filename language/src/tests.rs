@@ -70,6 +70,8 @@ fn a_number_that_is_copied_keeps_its_digits() {
         let payload = format!(r#"{{"a":{number}}}"#);
         let copied = format!(r#"{{"a":{number},"b":{number}}}"#);
         assert_eq!(change(".b = .a", &payload).unwrap(), copied);
+        // As text, a number has its digits and a normalized exponent.
+        let number = hermod_sdk::parse_number(number).unwrap();
         let text = format!(r#"{{"a":"{number}"}}"#);
         assert_eq!(change(".a = to_string!(.a)", &payload).unwrap(), text);
         let inner = format!(r#"{{"a":"{{\"n\":{number}}}"}}"#);

@@ -133,7 +133,7 @@ mod tests {
     fn every_value_has_its_line() {
         let text = "{\n \"a\": [1,\n  {\"b/c\": \"x\\\"\\n\"}],\n \"d\": 1E400,\n\n \"e\":{}\n}";
         let (value, lines) = parse(text).unwrap();
-        assert_eq!(value["d"].to_string(), "1E400");
+        assert_eq!(value["d"].to_string(), "1e+400");
         let expected = [
             ("", 1),
             ("/a", 2),

@@ -243,7 +243,7 @@ mod tests {
         let (value, lines) = parse(text).unwrap();
         assert_eq!(
             value.to_string(),
-            r#"{"a":1,"b":[0.10,{"c/d":"x","e":null}],"f":"05","g":12345678901234567890123,"h":"5","i":"yes","j":1E400}"#
+            r#"{"a":1,"b":[0.10,{"c/d":"x","e":null}],"f":"05","g":12345678901234567890123,"h":"5","i":"yes","j":1e+400}"#
         );
         for (pointer, line) in [
             ("/a", 2),

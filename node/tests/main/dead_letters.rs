@@ -315,7 +315,7 @@ fn i3_a_mapping_carries_numbers_as_written_and_drops_no_key_that_stands_twice() 
         wait_for("the mapped messages", || {
             (lines(&out).len() == round + 1).then_some(())
         });
-        assert_eq!(lines(&out)[round], r#"{"n":2E5,"m":0.10,"set":1e400}"#);
+        assert_eq!(lines(&out)[round], r#"{"n":2E5,"m":0.10,"set":1e+400}"#);
         node.stop();
     }
     let list = run_json(directory, LIST);

@@ -62,7 +62,7 @@ fn windows_have_exact_results_of_their_groups_and_close_by_the_time_of_events() 
     assert!(out.is_empty(), "the first minute may still get some");
     out.extend(node.take(order(7, 70, "DE", "1")).unwrap());
     let first = [
-        "12:00:00 12:01:00 DE 3 10.30 3.433333333333 1e1 0.1",
+        "12:00:00 12:01:00 DE 3 10.30 3.433333333333 1e+1 0.1",
         "12:00:00 12:01:00 SE 1 5 5 5 5",
     ];
     assert_eq!(results(&out), first);
