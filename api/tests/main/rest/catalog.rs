@@ -119,7 +119,7 @@ async fn i10_secrets_are_sealed_and_never_answered() {
         .put(&ann.if_match(&made), "/api/sinks/s", &made.json())
         .await;
     assert_eq!(shown.status, 200, "{}", shown.json());
-    let part = json!({"type": "http", "config": {"url": "v", "headers": {}}});
+    let part = json!({"type": "http", "config": {"url": "u", "headers": {}}});
     let part = desk.put(&ann.if_match(&shown), "/api/sinks/s", &part).await;
     assert_eq!(part.status, 200, "{}", part.json());
     assert_eq!(
@@ -131,7 +131,7 @@ async fn i10_secrets_are_sealed_and_never_answered() {
     let tested = desk.platform.tested.lock().unwrap().pop().unwrap();
     assert_eq!(tested["config"]["token"], SECRET, "a probe has it unsealed");
     assert_eq!(tested["config"]["headers"]["x-key"], SECRET);
-    let null = json!({"type": "http", "config": {"url": "v", "token": null, "headers": {}}});
+    let null = json!({"type": "http", "config": {"url": "u", "token": null, "headers": {}}});
     let null = desk.put(&ann.if_match(&part), "/api/sinks/s", &null).await;
     assert!(
         null.json()["config"].get("token").is_none(),
@@ -216,13 +216,16 @@ async fn an_unsaved_sink_is_tested_with_the_secrets_of_the_saved_one() {
     let (desk, ann) = Desk::administered().await;
     let body = json!({"id": "s", "type": "http", "config": {"token": SECRET}});
     desk.post(&ann, "/api/sinks", &body).await;
-    let draft = json!({"id": "s", "type": "http", "config": {"url": "new"}});
+    let elsewhere = json!({"id": "s", "type": "http", "config": {"url": "new"}});
+    let refused = desk.post(&ann, "/api/sinks/test", &elsewhere).await;
+    assert_eq!(refused.status, 422);
+    let draft = json!({"id": "s", "type": "http", "config": {"headers": {}}});
     let probe = desk.post(&ann, "/api/sinks/test", &draft).await;
     assert_eq!(probe.json()["ok"], true);
     let tested = desk.platform.tested.lock().unwrap().pop().unwrap();
-    assert_eq!(tested["config"], json!({"url": "new", "token": SECRET}));
+    assert_eq!(tested["config"], json!({"headers": {}, "token": SECRET}));
     let saved = desk.get(&ann, "/api/sinks/s").await.json();
-    assert!(saved["config"].get("url").is_none(), "a test saves nothing");
+    assert!(saved["config"].get("headers").is_none(), "a test saves nothing");
 }
 
 #[tokio::test]
