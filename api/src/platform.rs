@@ -192,6 +192,11 @@ pub trait Platform: Send + Sync + 'static {
         Ok(None)
     }
 
+    /// Says which member of an earlier release would refuse a setting's value; nothing where all accept it.
+    fn setting_refusal(&self, _name: &str, _value: &Value) -> Option<String> {
+        None
+    }
+
     /// Says which member does not read schemas yet, so that none can be registered; nothing where all do.
     fn schemas_unread(&self) -> Option<String> {
         None

@@ -15,14 +15,16 @@ use crate::{
 const DATA_DIRECTORIES: [&str; 2] = ["log", "store"];
 
 /// The other entries of the data directory, each with its sidecars and temporary files.
-const DATA_FILES: [&str; 17] = [
+const DATA_FILES: [&str; 19] = [
     "FORMAT",
     "LOCK",
     "NODE",
+    "RESERVE",
     "STORE",
     "administrator.pending",
     "control.sock",
     database::FILE,
+    "db_config.previous.yaml",
     "hermod.db",
     "history.db",
     "journal.kept",

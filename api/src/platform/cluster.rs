@@ -28,9 +28,6 @@ impl Cluster {
     /// A voter that has been silent for this long does not count towards the quorum.
     pub const HEARD_MAX: Duration = Duration::from_millis(1_500);
 
-    /// How the [outlook](Self::outlook) begins when the quorum is lost.
-    pub const QUORUM_LOST: &str = "Quorum lost";
-
     /// Returns whether a majority of the voters was heard lately.
     pub fn hears_majority(&self) -> bool {
         self.reachable_voters() > self.voters() / 2
@@ -53,8 +50,7 @@ impl Cluster {
                 ),
             };
             return format!(
-                "{}: {cause}. Nothing can be changed, and workflows stop when their leases expire.",
-                Self::QUORUM_LOST
+                "Quorum lost: {cause}. Nothing can be changed, and workflows stop when their leases expire."
             );
         }
         match (self.voters(), self.survives) {

@@ -119,6 +119,7 @@ pub(crate) async fn cluster(shared: Arc<Shared>, _: Call) -> Result<Reply, Probl
     Ok(Reply::json(&ClusterView {
         outlook: Some(cluster.outlook()),
         advice: cluster.advice(),
+        quorum_lost: Some(cluster.is_quorum_lost()),
         cluster,
     }))
 }

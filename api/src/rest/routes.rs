@@ -493,7 +493,7 @@ fn platform() -> Vec<Route> {
         route(get("/api/settings/{name}"), "getSetting", ADMINISTRATOR, "Shows a setting", json::<SettingView>(), by!(setting::read)).etag(),
         route(put("/api/settings/{name}"), "saveSetting", ADMINISTRATOR, "Writes a setting; one that has its default has the tag \"0\"", json::<SettingView>(), by!(setting::save))
             .takes::<SettingDraft>().if_match().etag(),
-        route(post("/api/settings/test"), "testNotifications", ADMINISTRATOR, "Sends a test over all channels of the setting `notification_settings`, one after the other", json::<Tested>(), by!(alert::test)),
+        route(post("/api/settings/test"), "testNotifications", ADMINISTRATOR, "Sends a test over all channels of the setting `notification_settings`, in their order; a slow one holds up the next for a second at most", json::<Tested>(), by!(alert::test)),
         route(get("/api/alerts"), "listAlerts", VIEWER, "Lists alerts: those that last, then those that are over", json::<Whole<Alert>>(), by!(alert::list)),
         route(get("/api/alerts/rules"), "getAlertRules", VIEWER, "Shows the rules as they are in force; the setting `alert_rules` changes them", json::<Rules>(), by!(alert::rules)),
         route(post("/api/alerts/{id}/silence"), "silenceAlert", EDITOR, "Tells nobody of an alert for a while", json::<Alert>(), by!(alert::silence)).takes::<Silence>(),

@@ -128,6 +128,9 @@ pub(crate) async fn save(shared: Arc<Shared>, call: Call) -> Result<Reply, Probl
         sealed(&shared, &owner, name, given.value, kept)?
     };
     alert::check(&shared, name, &asked).await?;
+    if let Some(refusal) = shared.platform.setting_refusal(name, &asked) {
+        return Err(invalid_at("/value", refusal));
+    }
     if let Some(kept) = kept {
         destination::check(name, kept, &value, &asked)?;
     }

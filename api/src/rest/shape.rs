@@ -116,6 +116,9 @@ pub(crate) struct ClusterView {
     /// What would make it survive more.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) advice: Option<String>,
+    /// Whether too few voters are reachable for any change. Earlier releases omit it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) quorum_lost: Option<bool>,
 }
 
 /// A worker that says what it is.

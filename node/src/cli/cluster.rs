@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use clap::{Args, Subcommand};
-use hermod_api::{Code, platform::Cluster};
+use hermod_api::Code;
 use hermod_storage::Raft;
 use serde_json::Value;
 
@@ -78,10 +78,8 @@ pub(super) fn run(config: &Config, arguments: &Arguments) -> Result<Exit, Failur
             (Request::TransferLeader { to: to.clone() }, output)
         }
     };
-    let mut answer = control::ask_node(&config.data_dir, &request)?;
-    let outlook = answer["outlook"].as_str().unwrap_or_default();
-    let is_quorum_lost = outlook.starts_with(Cluster::QUORUM_LOST);
-    answer["quorum_lost"] = is_quorum_lost.into();
+    let answer = control::ask_node(&config.data_dir, &request)?;
+    let is_quorum_lost = answer["quorum_lost"] == true;
     match output.output {
         Form::Json => output::json(&answer),
         Form::Table => print(&answer),

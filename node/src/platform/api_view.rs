@@ -199,6 +199,10 @@ impl Platform for ApiView {
         self.core.paths.claim(self.core.registry(), bundle).await
     }
 
+    fn setting_refusal(&self, name: &str, value: &Value) -> Option<String> {
+        self.core.reads.refuse_setting(name, value)
+    }
+
     fn schemas_unread(&self) -> Option<String> {
         self.core.reads.refuse_schemas()
     }

@@ -10,13 +10,14 @@
 //! | 3 | schemas | 0.2.0 |
 //! | 4 | programs, branches for errors, tests of workflows, `rate_limit`, lanes of sinks, and every type of node beside `condition`, `filter` and `mapping` | 0.2.0 |
 //! | 5 | `keep` | 0.2.0 |
+//! | 6 | `allowed_domains` and `ignore_unverified_email` in the setting `oidc` | the release after `f3fb254` |
 
 mod known;
 
 use std::sync::{PoisonError, RwLock};
 
 /// The level of this program.
-pub(super) const NEWEST: u32 = 5;
+pub(super) const NEWEST: u32 = 6;
 
 /// From which level on a member knows today's keys of sources, sinks and conditions.
 pub(super) const CONNECTORS: u32 = 2;
@@ -29,6 +30,9 @@ const NODES: u32 = 4;
 
 /// From which level on a member knows that messages may stay after they were delivered, tags of sources and sinks, and notes.
 const KEEPS: u32 = 5;
+
+/// From which level on a member knows the email restrictions of OpenID Connect.
+const OIDC_EMAIL_RULES: u32 = 6;
 
 /// The level of a member that does not say any.
 pub(super) const FIRST: u32 = 1;

@@ -223,7 +223,7 @@ impl SocketView {
             "cluster": hex(status.cluster), "node": self.core.name, "term": status.term,
             "applied": status.applied, "last_log": status.last_log, "snapshot": status.snapshot,
             "members": members, "survives": known.survives,
-            "outlook": known.outlook(), "advice": known.advice(),
+            "outlook": known.outlook(), "advice": known.advice(), "quorum_lost": known.is_quorum_lost(),
         }))
     }
 

@@ -225,7 +225,10 @@ async fn an_unsaved_sink_is_tested_with_the_secrets_of_the_saved_one() {
     let tested = desk.platform.tested.lock().unwrap().pop().unwrap();
     assert_eq!(tested["config"], json!({"headers": {}, "token": SECRET}));
     let saved = desk.get(&ann, "/api/sinks/s").await.json();
-    assert!(saved["config"].get("headers").is_none(), "a test saves nothing");
+    assert!(
+        saved["config"].get("headers").is_none(),
+        "a test saves nothing"
+    );
 }
 
 #[tokio::test]

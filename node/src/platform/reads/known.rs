@@ -6,7 +6,7 @@ use hermod_api::platform::{Direction, ProblemAt};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use super::{Behind, CONNECTORS, KEEPS, NODES, Reads, SCHEMAS};
+use super::{Behind, CONNECTORS, KEEPS, NODES, OIDC_EMAIL_RULES, Reads, SCHEMAS};
 use crate::platform::catalog;
 
 /// The promises of the release with level 1.
@@ -155,6 +155,14 @@ impl Reads {
     pub(in crate::platform) fn refuse_schemas(&self) -> Option<String> {
         let least = self.short_of(SCHEMAS)?;
         Some(problem(&least, "", "schemas").message)
+    }
+
+    /// Says which member would refuse a setting's value.
+    pub(in crate::platform) fn refuse_setting(&self, name: &str, value: &Value) -> Option<String> {
+        let least = self.short_of(OIDC_EMAIL_RULES).filter(|_| name == "oidc")?;
+        let mut keys = ["allowed_domains", "ignore_unverified_email"].into_iter();
+        let key = keys.find(|key| value.get(key).is_some())?;
+        Some(problem(&least, "", key).message)
     }
 }
 

@@ -218,6 +218,23 @@ fn i2_a_source_moves_between_members_of_the_second_release_and_of_today() {
     cluster.upgrade(0);
     cluster.pin(0, "rows", "n1");
     rows.pass("a member of today");
+    let headers = format!(
+        "authorization: Bearer {}\r\ncontent-type: application/json\r\nif-match: \"0\"\r\n",
+        cluster.token
+    );
+    let oidc = json!({"value": {"issuer_url": "http://127.0.0.1:9", "client_id": "c", "allowed_domains": ["example.com"]}});
+    let mut client = Client::connect(cluster.up(0).address).unwrap();
+    let refused = client.request(
+        "PUT",
+        "/api/settings/oidc",
+        &headers,
+        oidc.to_string().as_bytes(),
+    );
+    let refused = text(&refused.unwrap().body);
+    assert!(
+        refused.contains("does not know `allowed_domains`"),
+        "{refused}"
+    );
     cluster.pin(0, "rows", "n2");
     rows.pass("an earlier member after one of today");
     cluster.upgrade(1);
