@@ -71,7 +71,7 @@ fn i10_a_sqlite_query_cannot_open_the_metadata_store() {
     let site = Installation::start(&["--db-type=sqlite"]);
     fs::write(site.directory.path().join("data/own.db"), "").unwrap();
     let query = "SELECT 1 AS id; attach/**/'data/hermod.db' AS store; SELECT 1";
-    let source = json!({"type": "sql_query", "config": {"path": "data/own.db", "query": query, "incremental_column": "id"}});
+    let source = json!({"type": "sql_query", "config": {"path": "data/own.db", "query": query, "table": "t", "incremental_column": "id"}});
     let sink = json!({"type": "sqlite", "config": {"path": "file:data/hermod.db", "table": "t"}});
     for (route, document, reason) in [
         ("/api/sources/test", source, "must not contain an ATTACH"),

@@ -46,6 +46,7 @@ fn with_literal_secret(mut document: Value, schema: &Value) -> Option<Value> {
         config["credentials_json"] = json!("{}");
     } else if secrets.contains(&"/auth/token".to_owned()) {
         config["auth"] = json!({"type": "bearer", "token": "literal"});
+        config["headers"] = json!({});
     } else if secrets.contains(&"/auth/password".to_owned()) {
         config["auth"] = json!({"username": "u", "password": "literal"});
     } else if !config.to_string().contains("literal") && secrets.contains(&"/password".to_owned()) {
