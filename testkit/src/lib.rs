@@ -10,6 +10,8 @@
 //! No user compiles this package: it is a dependency of tests and benches, and of the feature `testkit` of
 //! `hermod-sdk`, which shows the released starters at their released path.
 
+mod canary;
+mod conda;
 mod daemon;
 mod database;
 mod http;
@@ -17,6 +19,7 @@ mod kafka;
 mod mariadb;
 mod mongodb;
 mod mosquitto;
+mod mysql;
 mod nats;
 mod opensearch;
 mod postgres;
@@ -32,12 +35,14 @@ mod smtp;
 mod sweep;
 mod wire;
 
+pub use canary::Canary;
 pub use database::{Database, Databases};
 pub use http::{Answer, Http, Seen};
 pub use kafka::{Kafka, KafkaRecord};
 pub use mariadb::MariaDb;
 pub use mongodb::{FakeMongodb, FerretDb, MongodbCommand};
 pub use mosquitto::Mosquitto;
+pub use mysql::MySql;
 pub use nats::Nats;
 pub use opensearch::OpenSearch;
 pub use postgres::{Frozen, Postgres};

@@ -7,7 +7,7 @@ use std::{
 };
 
 use crate::{
-    Database, Databases,
+    Canary, Database, Databases,
     daemon::{Daemon, Program, prepare},
     free_port,
 };
@@ -115,6 +115,11 @@ impl MariaDb {
         answer.unwrap_or_else(|error| panic!("{error}"))
     }
 
+    /// Starts a canary on the tables of a database. It takes every user other than `root` for Hermod.
+    pub fn canary(&self, database: &str) -> Canary {
+        Canary::mysql(&connect(&program("mariadb"), self.port), database, true)
+    }
+
     /// Kills the server with SIGKILL, as a crash would.
     pub fn kill(&mut self) {
         self.daemon.kill();
@@ -181,12 +186,18 @@ impl Databases for MariaDb {
     }
 }
 
-fn query(client: &Path, port: u16, database: &str, sql: &str) -> Output {
-    Command::new(client)
+fn connect(client: &Path, port: u16) -> Command {
+    let mut command = Command::new(client);
+    command
         .args(["--no-defaults", "--protocol=tcp", "--host=127.0.0.1"])
         .args(["--user=root", "--default-character-set=utf8mb4"])
         .args(["--batch", "--skip-column-names"])
-        .arg(format!("--port={port}"))
+        .arg(format!("--port={port}"));
+    command
+}
+
+fn query(client: &Path, port: u16, database: &str, sql: &str) -> Output {
+    connect(client, port)
         .arg(format!("--execute={sql}"))
         .arg(database)
         .stdin(Stdio::null())

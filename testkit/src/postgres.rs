@@ -10,7 +10,7 @@ use std::{
 };
 
 use crate::{
-    Database, Databases,
+    Canary, Database, Databases, conda,
     daemon::{Daemon, Program, WITHIN, prepare},
     free_port, process, wait_until,
 };
@@ -23,14 +23,12 @@ static PROGRAM: Program = Program {
     end: "QUIT",
 };
 
-/// Settings of the shared server: room for the slots of many tests at once. It is never killed, so it needs no
-/// sync; what replicates is there at each commit all the same.
+/// Settings of the shared server: logical replication, and capacity for many tests at once.
 const SHARED: &[(&str, &str)] = &[
     ("wal_level", "logical"),
     ("max_replication_slots", "50"),
     ("max_wal_senders", "50"),
     ("max_connections", "300"),
-    ("fsync", "off"),
 ];
 
 /// A client that is stopped in the middle of its work, with its connection open; it ends when it is dropped.
@@ -72,13 +70,36 @@ impl Postgres {
         Self::start_with(&[])
     }
 
-    /// Starts a server with further settings of `postgresql.conf`.
+    /// Starts a server with further settings of `postgresql.conf`. It is the machine's own, unless `HERMOD_TEST_POSTGRES` names
+    /// a major version.
     ///
     /// # Panics
     /// If the server is not installed, or does not start.
     pub fn start_with(settings: &[(&str, &str)]) -> Self {
+        match std::env::var("HERMOD_TEST_POSTGRES") {
+            Ok(major) => Self::start_version(major.parse().expect("a major version"), settings),
+            Err(_) => Self::start_from(programs(), settings),
+        }
+    }
+
+    /// Starts a major version from conda-forge, with further settings of `postgresql.conf`.
+    ///
+    /// # Panics
+    /// If the server cannot be installed, or does not start.
+    pub fn start_version(major: u32, settings: &[(&str, &str)]) -> Self {
+        Self::start_from(conda::programs(&format!("postgresql-{major}")), settings)
+    }
+
+    /// Starts a canary on the tables of a schema.
+    pub fn canary(&self, database: &str, schema: &str) -> Canary {
+        let mut client = Command::new(self.programs.join("psql"));
+        client.args(["-X", "-A", "-t", "-q", "-d", &self.address(database)]);
+        Canary::postgres(&client, schema)
+    }
+
+    fn start_from(programs: PathBuf, settings: &[(&str, &str)]) -> Self {
         let mut postgres = Self {
-            programs: programs(),
+            programs,
             daemon: Daemon::new(&PROGRAM),
             port: free_port(),
         };
@@ -171,6 +192,7 @@ impl Postgres {
         let mut command = self.daemon.command(self.programs.join("initdb"));
         command
             .args(["-A", "trust", "-U", "postgres", "-E", "UTF8", "--locale=C"])
+            .env("TZ", "UTC")
             .args(["--no-sync", "-D"])
             .arg(self.data_dir());
         prepare(&mut command);
