@@ -82,6 +82,7 @@ async fn a_captured_database_arrives_in_each_sql_sink_with_its_address_alone() {
          INSERT INTO orders SELECT n, 1, n / 7.0, 'epoch'::timestamptz + n * interval '1 day', jsonb_build_object('n', n), \
          decode(md5(n::text), 'hex') FROM generate_series(1, 20) n",
     );
+    let _canary = server.canary(source.name(), "public");
     let mut config = PostgresCaptureConfig::new(["public.customers", "public.orders"]);
     config.connection_string = Some(Secret::new(source.url()));
     config.slot_name = Some(format!("{}_replication", source.name()));

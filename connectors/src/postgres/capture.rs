@@ -7,24 +7,29 @@
 //! - [`dial`]: reaching the server, with [`transport`], [`login`] and [`connection`] for one session, and [`failure`] for what
 //!   goes wrong there.
 //! - [`pilot`]: slot, first copy, stream; [`slot`], [`publication`] and [`units`]: what the server has for that.
+//! - [`identity`], [`guard`] and [`blocking`] keep the publication and the snapshot from harming the application.
 //! - [`note`]: what the publication's comment keeps; [`anew`]: what comes after a gap.
 //! - [`first_copy`]: all rows as they stood at one moment; [`retake`] and [`window`]: a table once more, while it changes.
 //!   [`waiting`] has the tables whose turn comes later, [`today`] their names, and [`unseen`] what a read may have missed.
 //! - [`keeper`] takes the stream and tells the server what is safe ([`progress`]); [`decoder`] makes messages of it, which
 //!   leave through [`outlet`]. [`watch`] looks after the slot from the side.
 //! - [`pgoutput`] and [`line`]: rows as they come; [`kind`], [`relation`] and [`catalog`]: what they are; [`text`] and
-//!   [`change`]: how they are written.
+//!   [`change`]: how they are written, with [`code_page`] for databases that are not in UTF-8.
 //! - [`position`] and [`lsn`]: how far all of this has come.
 
 mod anew;
+mod blocking;
 mod catalog;
 mod change;
+mod code_page;
 mod config;
 mod connection;
 mod decoder;
 mod dial;
 mod failure;
 mod first_copy;
+mod guard;
+mod identity;
 mod keeper;
 mod kind;
 mod line;

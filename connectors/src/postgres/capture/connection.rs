@@ -3,11 +3,17 @@
 //! `postgres-protocol` makes the messages and the proofs of a login. Frames are cut here: its reader knows no COPY in
 //! both directions, and would copy each frame's head.
 
-use bytes::{Buf as _, Bytes, BytesMut};
+use std::{io, time::Duration};
+
+use bytes::{Buf as _, BufMut as _, Bytes, BytesMut};
 use postgres_protocol::message::frontend;
-use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use tokio::{
+    io::{AsyncReadExt as _, AsyncWriteExt as _},
+    time::timeout,
+};
 
 use super::{
+    code_page::CodePage,
     failure::{Failure, Refusal},
     login::Login,
     transport::Transport,
@@ -15,6 +21,11 @@ use super::{
 
 /// How much is read at once: many rows, and few enough for the processor's cache.
 const READ_BYTES: usize = 256 << 10;
+
+/// How long the server may be silent while an answer is awaited. It is longer than the sessions' `lock_timeout`.
+pub(super) const SILENCE: Duration = Duration::from_mins(1);
+/// The same for statements that wait for the application's transactions, or scan a whole table for a few rows.
+pub(super) const LONG_SILENCE: Duration = Duration::from_hours(1);
 
 /// One message of the server.
 #[derive(Clone, Debug)]
@@ -33,6 +44,10 @@ pub(crate) struct Connection {
     process: u32,
     encoding: String,
     version: u32,
+    /// Set where text travels in the database's own encoding.
+    code_page: Option<CodePage>,
+    /// How long the server may be silent while an answer is awaited.
+    pub(super) silence: Duration,
 }
 
 impl Connection {
@@ -44,11 +59,18 @@ impl Connection {
             process: 0,
             encoding: String::new(),
             version: 0,
+            code_page: None,
+            silence: SILENCE,
         };
         let startup = login.startup()?;
         connection.send(&startup).await?;
         login.authenticate(&mut connection).await?;
         connection.greet().await?;
+        if let Some(page) = CodePage::of(&connection.encoding) {
+            let native = format!("SET client_encoding = '{}'", connection.encoding);
+            connection.query(&native).await?;
+            connection.code_page = Some(page);
+        }
         Ok(connection)
     }
 
@@ -60,6 +82,19 @@ impl Connection {
     /// Returns the encoding of the database.
     pub(super) fn encoding(&self) -> &str {
         &self.encoding
+    }
+
+    /// Returns the code page in which the stream of changes comes, unless that is UTF-8.
+    pub(super) fn code_page(&self) -> Option<CodePage> {
+        self.code_page
+    }
+
+    /// Converts text of the server's to UTF-8.
+    fn utf8(&self, text: Bytes) -> Bytes {
+        match self.code_page {
+            Some(page) if !text.is_ascii() => page.decode(&text).into_owned().into(),
+            _ => text,
+        }
     }
 
     /// Returns the server's main version, such as 15.
@@ -100,9 +135,11 @@ impl Connection {
 
     /// Sends whole messages.
     pub(super) async fn send(&mut self, messages: &[u8]) -> Result<(), Failure> {
-        self.transport.write_all(messages).await?;
-        self.transport.flush().await?;
-        Ok(())
+        let sent = timeout(SILENCE, async {
+            self.transport.write_all(messages).await?;
+            self.transport.flush().await
+        });
+        Ok(sent.await.map_err(|_| silent(SILENCE))??)
     }
 
     /// Waits for more bytes of the server.
@@ -117,7 +154,7 @@ impl Connection {
         self.inbox.reserve(wanted.max(READ_BYTES));
         if self.transport.read_buf(&mut self.inbox).await? == 0 {
             let message = "the server closed the connection";
-            return Err(std::io::Error::new(std::io::ErrorKind::UnexpectedEof, message).into());
+            return Err(io::Error::new(io::ErrorKind::UnexpectedEof, message).into());
         }
         Ok(())
     }
@@ -147,7 +184,9 @@ impl Connection {
                 let body = self.inbox.split_to(length).freeze().slice(5..);
                 return Ok(Frame { tag, body });
             }
-            self.fill().await?;
+            let silence = self.silence;
+            let filled = timeout(silence, self.fill()).await;
+            filled.map_err(|_| silent(silence))??;
         }
     }
 
@@ -157,7 +196,7 @@ impl Connection {
             let frame = self.frame().await?;
             match frame.tag {
                 b'N' | b'A' => {}
-                b'E' => return Err(Failure::Refused(Refusal::read(&frame.body))),
+                b'E' => return Err(Failure::Refused(Refusal::read(&self.utf8(frame.body)))),
                 0 => return Err(Failure::Unexpected { found: '0', what }),
                 _ => return Ok(frame),
             }
@@ -179,10 +218,12 @@ impl Connection {
                 frame => frame?,
             };
             match frame.tag {
-                b'D' => rows.push(cells(&frame.body).ok_or(Failure::Unexpected {
-                    found: 'D',
-                    what: "a statement",
-                })?),
+                b'D' => rows.push(cells(&frame.body, self.code_page).ok_or(
+                    Failure::Unexpected {
+                        found: 'D',
+                        what: "a statement",
+                    },
+                )?),
                 b'Z' => return refusal.map_or(Ok(rows), |error| Err(Failure::Refused(error))),
                 _ => {}
             }
@@ -199,7 +240,7 @@ impl Connection {
         loop {
             let frame = self.answer("COPY").await?;
             match frame.tag {
-                b'd' => return Ok(Some(frame.body)),
+                b'd' => return Ok(Some(self.utf8(frame.body))),
                 b'Z' => return Ok(None),
                 _ => {}
             }
@@ -230,8 +271,20 @@ impl Connection {
     async fn ask(&mut self, sql: &str) -> Result<(), Failure> {
         let mut message = BytesMut::new();
         frontend::query(sql, &mut message)?;
+        if let Some(page) = self.code_page {
+            let text = page.encode(sql);
+            message.truncate(1);
+            message.put_u32(text.len() as u32 + 5);
+            message.put_slice(&text);
+            message.put_u8(0);
+        }
         self.send(&message).await
     }
+}
+
+fn silent(limit: Duration) -> io::Error {
+    let message = format!("the server did not respond for {} s", limit.as_secs());
+    io::Error::new(io::ErrorKind::TimedOut, message)
 }
 
 /// Returns a frame's length with its tag.
@@ -241,7 +294,7 @@ fn length(head: [u8; 5]) -> usize {
     1 + (u32::from_be_bytes([a, b, c, d]) as usize).max(4)
 }
 
-fn cells(body: &[u8]) -> Option<Cells> {
+fn cells(body: &[u8], code_page: Option<CodePage>) -> Option<Cells> {
     let (count, mut rest) = body.split_first_chunk::<2>()?;
     let mut cells = Vec::with_capacity(u16::from_be_bytes(*count).into());
     for _ in 0..u16::from_be_bytes(*count) {
@@ -251,7 +304,12 @@ fn cells(body: &[u8]) -> Option<Cells> {
             Ok(length) => {
                 let (text, after) = rest.split_at_checked(length)?;
                 rest = after;
-                Some(String::from_utf8_lossy(text).into_owned())
+                let decoded = code_page.map(|page| page.decode(text));
+                Some(
+                    decoded
+                        .unwrap_or_else(|| String::from_utf8_lossy(text))
+                        .into_owned(),
+                )
             }
             Err(_) => None,
         });

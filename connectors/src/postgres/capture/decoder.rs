@@ -14,6 +14,7 @@ use super::{
     anew::{self, gap},
     catalog::Catalog,
     change::{LookedUp, Origin, Writer, key_of, left_out, moves, of_table},
+    code_page::CodePage,
     failure::Refusal,
     keeper::{Cut, Frames, ended},
     lsn::Lsn,
@@ -86,6 +87,8 @@ pub(super) struct Decoder {
     stood: Mark,
     windows: Windows,
     desk: Desk,
+    /// Set where the stream is not in UTF-8.
+    pub(super) code_page: Option<CodePage>,
 }
 
 impl Decoder {
@@ -104,6 +107,7 @@ impl Decoder {
             stood,
             windows: Windows::new(desk.run.clone()),
             desk,
+            code_page: None,
         }
     }
 
@@ -172,7 +176,9 @@ impl Decoder {
                 }
             }
             Sent::Change(change) => {
-                let event = event(change).map_err(unreadable)?;
+                // What is cut off is found to be so below.
+                let decoded = self.code_page.and_then(|page| page.decode_change(change));
+                let event = event(decoded.as_deref().unwrap_or(change)).map_err(unreadable)?;
                 if !self.at_once(event)? {
                     self.with_questions(event).await?;
                 }

@@ -1,6 +1,6 @@
 //! Reaching a server: all that capture takes from the address that sinks use as well.
 
-use std::{io, path::Path, time::Duration};
+use std::{io, path::Path, sync::Arc, time::Duration};
 
 use hermod_sdk::{ConnectorError, ErrorKind};
 use postgres_protocol::message::frontend;
@@ -16,6 +16,7 @@ use tokio_postgres::{
 };
 
 use super::{
+    PostgresCaptureConfig,
     connection::Connection,
     failure::Failure,
     login::{Login, Purpose},
@@ -23,10 +24,7 @@ use super::{
 };
 use crate::{
     connection::proxy::dial,
-    postgres::{
-        access::Access,
-        address::{Address, Server},
-    },
+    postgres::address::{Address, Server},
 };
 
 /// The first main version whose stream tells of marks, without which nothing can be read beside it.
@@ -38,13 +36,21 @@ const VERSION_MIN: u32 = 14;
 #[derive(Clone)]
 pub(crate) struct Origin {
     address: Address,
+    /// The configuration, where its secrets are references: they are read again for each connection.
+    config: Option<Arc<PostgresCaptureConfig>>,
 }
 
 impl Origin {
     /// Resolves secrets and reads the certificates that are named.
-    pub(super) fn of(access: &Access<'_>) -> Result<Self, ConnectorError> {
-        let address = Address::of(access)?;
-        Ok(Self { address })
+    pub(super) fn of(config: &PostgresCaptureConfig) -> Result<Self, ConnectorError> {
+        let proxy = config.proxy.as_ref().and_then(|it| it.password.as_ref());
+        let own = [config.connection_string.as_ref(), config.password.as_ref()];
+        let mut secrets = own.into_iter().chain([proxy]).flatten();
+        let may_rotate = secrets.any(|secret| secret.literal().is_none());
+        Ok(Self {
+            address: Address::of(&config.access())?,
+            config: may_rotate.then(|| Arc::new(config.clone())),
+        })
     }
 
     /// Returns `host:port/database`, for messages.
@@ -54,6 +60,11 @@ impl Origin {
 
     /// Connects to the first server that is no standby.
     pub(super) async fn connect(&self, purpose: Purpose) -> Result<Connection, ConnectorError> {
+        let current = self.config.as_deref().map(Self::of).transpose()?;
+        current.as_ref().unwrap_or(self).dial(purpose).await
+    }
+
+    async fn dial(&self, purpose: Purpose) -> Result<Connection, ConnectorError> {
         let mut failures = Vec::new();
         for server in &self.address.servers {
             let limit = self.address.limit;

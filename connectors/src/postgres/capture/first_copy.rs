@@ -15,15 +15,17 @@ use tokio::{
     sync::{
         Mutex,
         mpsc::{self, channel},
+        watch,
     },
     task::JoinSet,
 };
 
 use super::{
     anew::gap,
+    blocking,
     catalog::Catalog,
     change::{LookedUp, Origin as Row, Writer, of_table},
-    connection::Connection,
+    connection::{Connection, LONG_SILENCE, SILENCE},
     decoder::End,
     dial::Origin,
     line::Line,
@@ -45,8 +47,8 @@ const PAGES: u32 = 1024;
 const ROWS: usize = 512;
 /// Bytes after which fewer rows are handed over at once.
 const BYTES: usize = 512 << 10;
-/// How many tables a session holds at once, each with its indexes.
-const TABLES_HELD: u32 = 100;
+/// SQLSTATE of a lock that was not granted in time.
+const LOCK_NOT_AVAILABLE: &str = "55P03";
 /// How many such handfuls a session may be ahead, and how many bytes if some are larger.
 const AHEAD: usize = 16;
 const AHEAD_BYTES: u32 = 16 << 20;
@@ -101,7 +103,7 @@ pub(super) async fn copy(
     }
     let (spans, work) = channel(1);
     // They end with this function.
-    let _sessions = open_sessions(plan, work).await?;
+    let _sessions = open_sessions(plan, catalog, work).await?;
     // Another one for each run: it tells this reading from all others.
     let run = RandomState::new().hash_one(plan.snapshot) as u32 | 1;
     let is_begun = |table| {
@@ -167,12 +169,15 @@ pub(super) async fn copy(
 
 async fn open_sessions(
     plan: &Plan<'_>,
+    catalog: &Catalog,
     work: mpsc::Receiver<Span>,
 ) -> Result<JoinSet<()>, ConnectorError> {
     let work = Arc::new(Mutex::new(work));
     let mut sessions = JoinSet::new();
+    let (watched, blockers) = watch::channel(Vec::new());
+    sessions.spawn(blocking::watch(catalog.another(), watched));
     for _ in 0..plan.sessions.max(1) {
-        let session = Session::open(plan).await?;
+        let session = Session::open(plan, blockers.clone()).await?;
         sessions.spawn(session.run(Arc::clone(&work)));
     }
     Ok(sessions)
@@ -334,57 +339,66 @@ fn was_there(seen: &Text) -> Option<String> {
     ))
 }
 
-/// One of the sessions that copy.
+/// One of the sessions that copy. I11: it locks one table, for one span, and lets go as soon as somebody waits for it.
 struct Session {
+    origin: Origin,
     connection: Connection,
-    /// The statements with which its transaction begins.
+    /// The statements with which each of its transactions begins; the snapshot stays the same.
     begin: String,
-    /// How often it has locked a table since.
-    held: u32,
+    /// Server processes that keep others waiting.
+    blockers: watch::Receiver<Vec<u32>>,
     space: String,
     line: Line,
     writer: Writer,
 }
 
 impl Session {
-    async fn open(plan: &Plan<'_>) -> Result<Self, ConnectorError> {
-        let mut connection = plan.origin.connect(Purpose::Statements).await?;
+    async fn open(
+        plan: &Plan<'_>,
+        blockers: watch::Receiver<Vec<u32>>,
+    ) -> Result<Self, ConnectorError> {
         let snapshot = literal(plan.snapshot);
         // Rows have to come in the order in which they lie.
         let begin = format!(
             "BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY; SET TRANSACTION SNAPSHOT {snapshot}; \
              SET LOCAL synchronize_seqscans = off; SET LOCAL max_parallel_workers_per_gather = 0"
         );
-        connection.query(&begin).await?;
         Ok(Self {
-            connection,
+            origin: plan.origin.clone(),
+            connection: plan.origin.connect(Purpose::Statements).await?,
             begin,
-            held: 0,
+            blockers,
             space: plan.since.to_string(),
             line: Line::default(),
             writer: Writer::default(),
         })
     }
 
-    /// Locks the table of a span, and makes sure that it lies in one file for all of its spans and that its rows can be seen.
+    /// Begins a transaction and locks the table of a span. Makes sure that the table lies in one file for all of its spans and
+    /// that its rows can be seen.
     async fn hold(&mut self, span: &Span) -> Result<u32, ConnectorError> {
-        if self.held == TABLES_HELD {
-            // The server has room for so many locks only; the snapshot stays the same.
-            self.connection.query("COMMIT").await?;
-            self.connection.query(&self.begin).await?;
-            self.held = 0;
-        }
-        self.held += 1;
         let (place, table) = (&span.place_name, span.start.table);
         // Who altered the table since the snapshot wrote all rows anew, and the snapshot sees none of them; the catalog, which it
         // sees as it was, has another file then. After VACUUM FULL it still sees the rows.
         // Source: PostgreSQL manual, "Caveats" of concurrency control.
         let ask = format!(
-            "LOCK TABLE ONLY {place} IN ACCESS SHARE MODE; SELECT pg_relation_filenode({table}), \
-             CASE WHEN (SELECT relfilenode FROM pg_class WHERE oid = {table}) <> pg_relation_filenode({table}) \
-             AND pg_relation_size({table}) > 0 THEN NOT EXISTS (SELECT FROM ONLY {place}) ELSE false END"
+            "{begin}; LOCK TABLE ONLY {place} IN ACCESS SHARE MODE; SELECT pg_relation_filenode({table}), \
+             CASE WHEN {name}::regclass::oid <> {table} THEN true \
+             WHEN (SELECT relfilenode FROM pg_class WHERE oid = {table}) <> pg_relation_filenode({table}) \
+             AND pg_relation_size({table}) > 0 THEN NOT EXISTS (SELECT FROM ONLY {place}) ELSE false END",
+            begin = self.begin,
+            name = literal(place)
         );
-        let row = self.connection.query(&ask).await?.into_iter().next();
+        let row = loop {
+            match self.connection.query(&ask).await {
+                // It holds no other lock, so its waiting keeps nobody else.
+                Err(failure) if failure.code() == Some(LOCK_NOT_AVAILABLE) => {
+                    tracing::info!(table = place, "the snapshot waits for a locked table");
+                    self.connection.query("ROLLBACK").await?;
+                }
+                rows => break rows?.into_iter().next(),
+            }
+        };
         let row = row.and_then(|row| <[_; 2]>::try_from(row).ok());
         let [file, is_hidden] = row.ok_or_else(lost)?;
         let file = file.and_then(|file| file.parse().ok()).ok_or_else(lost)?;
@@ -411,13 +425,41 @@ impl Session {
     }
 
     async fn read(&mut self, span: &Span) -> Result<(), ConnectorError> {
+        let mut last = None;
+        loop {
+            let (steps, is_whole) = self.read_behind(span, &mut last).await?;
+            let bytes = steps.bytes();
+            if !steps.is_empty() && span.rows.send(Ok(steps), bytes).await.is_err() {
+                return Ok(());
+            }
+            if is_whole {
+                span.rows.send(Ok(Steps::default()), 0).await.ok();
+                return Ok(());
+            }
+        }
+    }
+
+    /// Reads the rows of a span behind the `last` one that was read, and ends without a lock. Returns the rows that are not passed
+    /// on yet, and whether they are the last.
+    async fn read_behind(
+        &mut self,
+        span: &Span,
+        last: &mut Option<(u32, u16)>,
+    ) -> Result<(Steps<Mark>, bool), ConnectorError> {
         let file = self.hold(span).await?;
+        if span.place.is_some() {
+            self.connection.silence = LONG_SILENCE;
+        }
         self.connection.copy_out(&span.statement).await?;
         let mut steps = Steps::with_capacity(ROWS);
         let (mut space, mut page) = (String::new(), None);
         while let Some(row) = self.connection.copied().await? {
             let end = memchr::memchr2(b'\t', b'\n', &row).unwrap_or(row.len());
             let (at, number) = place(&row[..end]).ok_or_else(lost)?;
+            if Some((at, number)) <= *last {
+                continue;
+            }
+            *last = Some((at, number));
             if page != Some(at) {
                 page = Some(at);
                 space = format!("{}/{}.{at}", self.space, span.start.table);
@@ -441,19 +483,25 @@ impl Session {
             let after = Mark::Copy(Spot { file, ..after });
             steps.push(message, after);
             if steps.len() >= ROWS || steps.bytes() >= BYTES {
+                let process = self.connection.process();
+                let room = tokio::select! {
+                    biased;
+                    true = blocking::until_blocking(&mut self.blockers, process) => None,
+                    room = span.rows.reserve(steps.bytes()) => Some(room.map_err(|_| lost())?),
+                };
+                let Some(room) = room else {
+                    tracing::info!(table = span.place_name, "the snapshot yields to DDL");
+                    // A COPY cannot be ended but with its session.
+                    self.connection = self.origin.connect(Purpose::Statements).await?;
+                    return Ok((steps, false));
+                };
                 let full = std::mem::replace(&mut steps, Steps::with_capacity(ROWS));
-                let bytes = full.bytes();
-                if span.rows.send(Ok(full), bytes).await.is_err() {
-                    return Ok(());
-                }
+                room.put(Ok(full));
             }
         }
-        if !steps.is_empty() {
-            let bytes = steps.bytes();
-            span.rows.send(Ok(steps), bytes).await.ok();
-        }
-        span.rows.send(Ok(Steps::default()), 0).await.ok();
-        Ok(())
+        self.connection.silence = SILENCE;
+        self.connection.query("COMMIT").await?;
+        Ok((steps, true))
     }
 }
 

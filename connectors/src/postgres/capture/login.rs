@@ -53,7 +53,7 @@ const SETTINGS: [(&str, &str); 13] = [
     ("search_path", "pg_catalog"),
     ("row_security", "off"),
     ("statement_timeout", "0"),
-    ("lock_timeout", "0"),
+    ("lock_timeout", "30s"),
     ("idle_in_transaction_session_timeout", "0"),
     // A statement that writes a mark must not wait for a standby; nothing hangs on the mark's being safe.
     ("synchronous_commit", "local"),

@@ -154,9 +154,10 @@ impl Flight {
                 );
                 // Both end with this task.
                 let (mut keeping, mut reading) = (JoinSet::new(), JoinSet::new());
+                let mut decoder = Decoder::new(catalog, outlet, self.idle_every, desk);
+                decoder.code_page = connection.code_page();
                 keeping.spawn(keeper::run(connection, progress, frames));
                 reading.spawn(reader.run());
-                let decoder = Decoder::new(catalog, outlet, self.idle_every, desk);
                 decoder.run(carried).await;
                 // The keeper says goodbye once nobody takes its frames: the server hears a last time what is durable.
                 keeping.join_next().await;

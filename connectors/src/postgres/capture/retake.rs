@@ -16,7 +16,7 @@ use tokio::{
 
 use super::{
     catalog::Catalog,
-    connection::Connection,
+    connection::{Connection, LONG_SILENCE, SILENCE},
     dial::Origin,
     failure::Failure,
     line::Line,
@@ -245,7 +245,7 @@ impl Reader {
         // Source: PostgreSQL manual, LOCK, and "Caveats" of concurrency control.
         let place = table(&known.schema, &known.name);
         let lock = format!(
-            "BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY; LOCK TABLE {place} IN ACCESS SHARE MODE"
+            "BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY; SET LOCAL lock_timeout = '2s'; LOCK TABLE {place} IN ACCESS SHARE MODE"
         );
         let begun = connection.query(&lock).await;
         begun.map_err(ConnectorError::from)?;
@@ -264,6 +264,9 @@ impl Reader {
             let message = "the table was altered while it was read";
             ConnectorError::new(ErrorKind::Unavailable, message)
         })?;
+        if readable.filter.is_some() {
+            connection.silence = LONG_SILENCE;
+        }
         connection
             .copy_out(&statement)
             .await
@@ -279,6 +282,7 @@ impl Reader {
                 break;
             }
         }
+        connection.silence = SILENCE;
         if is_cut {
             // The rest of the rows goes with their session.
             *connection = self.origin.connect(Purpose::Statements).await?;

@@ -13,8 +13,10 @@ use super::{
     change::{LookedUp, Origin as Row, Writer},
     connection::Cells,
     dial::Origin,
+    identity,
     line::Line,
     login::Purpose,
+    note::Note,
     publication::{self, Found},
     quote::{TableName, literal, name, table},
     relation::Member,
@@ -44,8 +46,8 @@ pub(super) async fn inspect(
     let user = server
         .and_then(|row| about_server(row, &mut all))
         .unwrap_or_default();
+    let mut tables = Vec::new();
     if !config.tables.is_empty() {
-        let mut tables = Vec::new();
         for named in config.tables.chunks(1) {
             match publication::find(&mut catalog, named).await {
                 Ok(found) => tables.extend(found),
@@ -66,7 +68,32 @@ pub(super) async fn inspect(
         }
         all.extend(about_publication(&mut catalog, config, &user, &foreign).await?);
     }
+    all.extend(about_identities(&mut catalog, config, &tables).await?);
     Ok(all)
+}
+
+/// I11: finds the tables whose UPDATE and DELETE the publication would break, or does already.
+async fn about_identities(
+    catalog: &mut Catalog,
+    config: &PostgresCaptureConfig,
+    tables: &[Found],
+) -> Result<Vec<Finding>, ConnectorError> {
+    let named = config.publication_name.as_deref().unwrap_or_default();
+    let comment = publication::comment(catalog, named).await?;
+    let mut problems = identity::audit(catalog, named).await?;
+    // Children are in somebody else's publication only if its owner has put them there.
+    let tables = match comment {
+        Some(comment) if Note::read(&comment).is_none() => tables.to_vec(),
+        _ => publication::with_children(catalog, tables).await?,
+    };
+    let ids = publication::ids(&tables);
+    for problem in identity::assess(catalog, named, &ids).await?.problems {
+        if !problems.iter().any(|known| known.text == problem.text) {
+            problems.push(problem);
+        }
+    }
+    let findings = problems.iter().map(|it| it.finding(Weight::Fault));
+    Ok(findings.collect())
 }
 
 /// Adds to an error that wants a person all that stands in the way of the capture, as the test of a connection lists it.
@@ -210,9 +237,7 @@ pub(super) async fn sample(
         return Ok(messages);
     };
     let readable = readable(&mut catalog, &known, None).await?;
-    let mut connection = Origin::of(&config.access())?
-        .connect(Purpose::Statements)
-        .await?;
+    let mut connection = Origin::of(config)?.connect(Purpose::Statements).await?;
     let (columns, place) = (&readable.columns, table(&known.schema, &known.name));
     let copy = format!("COPY (SELECT {columns} FROM {place} LIMIT {count}) TO STDOUT");
     connection.copy_out(&copy).await?;
@@ -232,7 +257,7 @@ pub(super) async fn sample(
 }
 
 fn catalog(config: &PostgresCaptureConfig) -> Result<Catalog, ConnectorError> {
-    Ok(Catalog::new(Origin::of(&config.access())?, Text::new()))
+    Ok(Catalog::new(Origin::of(config)?, Text::new()))
 }
 
 /// Adds what is wrong with the server, and returns the user's name.
@@ -281,59 +306,40 @@ fn about_server(row: Cells, all: &mut Vec<Finding>) -> Option<String> {
     Some(user)
 }
 
-/// Adds what is wrong with a table, and returns whether it is the user's. Each partition has an identity of its own.
+/// Adds what is wrong with a table apart from its replica identity, and returns whether it is the user's.
 async fn about_table(
     catalog: &mut Catalog,
     found: &Found,
     user: &str,
     all: &mut Vec<Finding>,
 ) -> Result<bool, ConnectorError> {
-    let whole = table(&found.schema, &found.name);
     let rows = catalog
         .query(&format!(
-            "SELECT n.nspname, c.relname, c.relreplident = 'n' OR c.relreplident = 'd' AND NOT EXISTS \
-             (SELECT 1 FROM pg_index i WHERE i.indrelid = c.oid AND i.indisprimary), \
-             has_table_privilege(c.oid, 'SELECT'), pg_has_role(c.relowner, 'USAGE') \
-             FROM (SELECT {id}::oid AS id UNION SELECT relid FROM pg_partition_tree({id}) WHERE isleaf) leaf \
-             JOIN pg_class c ON c.oid = leaf.id JOIN pg_namespace n ON n.oid = c.relnamespace ORDER BY 1, 2",
-            id = found.id
+            "SELECT has_table_privilege(c.oid, 'SELECT'), pg_has_role(c.relowner, 'USAGE'), c.relkind = 'p' AND NOT EXISTS \
+             (SELECT 1 FROM pg_index i WHERE i.indrelid = c.oid AND i.indisprimary AND i.indimmediate) \
+             FROM pg_class c WHERE c.oid = {}",
+            found.id
         ))
         .await?;
-    let mut is_own = true;
-    for row in rows {
-        let Ok([Some(schema), Some(leaf), lacks_identity, may_read, owns]) =
-            <[_; 5]>::try_from(row)
-        else {
-            continue;
-        };
-        let place = table(&schema, &leaf);
-        let mut add = |weight, message: String, mend: String| {
-            all.push(Finding::new(weight, message).with_mend(mend));
-        };
-        if lacks_identity.as_deref() == Some("t") {
-            let message = format!(
-                "{place} has neither a primary key nor another replica identity: once it is captured, every UPDATE and DELETE of its rows fails at the application"
-            );
-            add(
-                Weight::Warning,
-                message,
-                format!("ALTER TABLE {place} REPLICA IDENTITY FULL"),
-            );
-        }
-        if place != whole {
-            continue;
-        }
-        if may_read.as_deref() != Some("t") {
-            let message = format!("the user `{user}` may not read {place}");
-            add(
-                Weight::Fault,
-                message,
-                format!("GRANT SELECT ON {place} TO {}", name(user)),
-            );
-        }
-        is_own = owns.as_deref() == Some("t");
+    let Some(Ok(row)) = rows.into_iter().next().map(<[_; 3]>::try_from) else {
+        return Ok(true);
+    };
+    let [may_read, owns, has_keyless_partitions] = row.map(|it| it.as_deref() == Some("t"));
+    let place = table(&found.schema, &found.name);
+    if !may_read {
+        let message = format!("the user `{user}` may not read {place}");
+        let grant = format!("GRANT SELECT ON {place} TO {}", name(user));
+        all.push(Finding::new(Weight::Fault, message).with_mend(grant));
     }
-    Ok(is_own)
+    if has_keyless_partitions {
+        let message = format!(
+            "new partitions of {place} get no replica identity, since it has no usable primary key: set one in the transaction \
+             that creates each partition, or the table stops being captured"
+        );
+        let fix = format!("ALTER TABLE {place} ADD PRIMARY KEY (…)");
+        all.push(Finding::new(Weight::Warning, message).with_mend(fix));
+    }
+    Ok(owns)
 }
 
 /// Says who has to make the publication, if it is not there and the user may not.

@@ -4,7 +4,7 @@ use hermod_sdk::{ConnectorError, ErrorKind};
 
 use super::{
     anew::gap,
-    connection::{Cells, Connection},
+    connection::{Cells, Connection, LONG_SILENCE, SILENCE},
     lsn::Lsn,
     position::PostgresPlace,
     quote::{literal, name},
@@ -130,7 +130,11 @@ pub(super) async fn create(
         "CREATE_REPLICATION_SLOT {} LOGICAL pgoutput {options}",
         name(slot)
     );
+    // It waits for every running transaction, and blocks none. The server has to give up first, or half a slot would remain.
+    connection.query("SET lock_timeout = '50min'").await?;
+    connection.silence = LONG_SILENCE;
     let rows = connection.query(&command).await?;
+    connection.silence = SILENCE;
     let made = |row: Cells| {
         let [_, since, snapshot, _] = row.try_into().ok()?;
         Some((since?.parse().ok()?, snapshot?))

@@ -25,6 +25,7 @@ use super::{
     PostgresCaptureConfig, PostgresPlace, PostgresSnapshot, anew,
     catalog::Catalog,
     dial::Origin,
+    guard::{GuardStatus, PublicationGuard},
     note::Late,
     outlet::{Outlet, Parcels},
     pilot::Flight,
@@ -63,6 +64,9 @@ pub struct PostgresCapture {
     /// Tables that came to the publication later, until a place that knows of them is stored.
     unsettled: Option<Unsettled>,
     retained: watch::Receiver<Retained>,
+    /// Which wanted tables are not captured, and why.
+    warning: Option<String>,
+    guard: watch::Receiver<GuardStatus>,
     /// Both end with the source.
     tasks: JoinSet<()>,
     looks: JoinSet<()>,
@@ -142,7 +146,10 @@ impl PostgresCapture {
             tables,
             since: place.as_ref().map(|place| place.lsn),
         };
-        let unread = publication::ensure(&mut catalog, &need).await?;
+        let state = publication::ensure(&mut catalog, &need).await?;
+        if let Some(warning) = &state.warning {
+            tracing::warn!(publication = flight.publication, "{warning}");
+        }
         let ground = flight.ground(place).await?;
         let (sender, parcels) = queue(PARCELS, PARCEL_BYTES);
         let (commands, ordered) = unbounded_channel();
@@ -156,6 +163,13 @@ impl PostgresCapture {
         let base = Arc::new(ground.place.clone());
         let outlet = Outlet::new(sender, ground.place.clone(), generation);
         let (told, retained) = watch::channel(Retained::default());
+        let guard = PublicationGuard {
+            catalog: catalog.another(),
+            publication: flight.publication.clone(),
+            is_managed: state.is_managed,
+            excluded: state.excluded,
+            status: watch::Sender::default(),
+        };
         let watch = Watch {
             catalog,
             slot: flight.slot.clone(),
@@ -165,7 +179,6 @@ impl PostgresCapture {
             progress: Arc::clone(&progress),
             told,
         };
-        let (origin, publication) = (flight.origin.clone(), flight.publication.clone());
         let mut capture = Self {
             parcels,
             ready: Steps::default(),
@@ -176,18 +189,21 @@ impl PostgresCapture {
             trouble,
             generation,
             marks_each: false,
-            origin,
-            publication,
+            origin: flight.origin.clone(),
+            publication: flight.publication.clone(),
             unsettled: None,
             retained,
+            warning: state.warning,
+            guard: guard.status.subscribe(),
             tasks: JoinSet::new(),
             looks: JoinSet::new(),
         };
         // It finds the order when it begins, and tells a place that has it before anything else.
-        capture.adopt(&unread)?;
+        capture.adopt(&state.unread)?;
         let run = flight.run(ground, outlet, progress, requests);
         capture.tasks.spawn(run);
         capture.looks.spawn(watch.run());
+        capture.looks.spawn(guard.run());
         Ok(capture)
     }
 
@@ -220,7 +236,13 @@ impl PostgresCapture {
     /// Dropping the future loses nothing.
     pub(super) async fn take(&mut self, limit: ReadLimit) -> Result<Taken, ConnectorError> {
         if self.ready.is_empty() {
-            let parcel = self.parcels.recv().await;
+            let guard = &mut self.guard;
+            let must_reopen = async { guard.wait_for(|it| it.must_reopen).await.is_ok() };
+            let parcel = tokio::select! {
+                biased;
+                true = must_reopen => return Err(tables_changed()),
+                parcel = self.parcels.recv() => parcel,
+            };
             let parcel = parcel.ok_or_else(|| {
                 ConnectorError::new(ErrorKind::Unavailable, "the capture has ended")
             })??;
@@ -351,7 +373,10 @@ impl Source for PostgresCapture {
         if let Some(left) = retained.left_bytes {
             report.gauges.push(Gauge::new("left_bytes", left as f64));
         }
-        report.warning.clone_from(&self.trouble.borrow());
+        let (guarded, trouble) = (self.guard.borrow(), self.trouble.borrow());
+        let warnings = [&self.warning, &guarded.warning, &*trouble];
+        let warnings: Vec<_> = warnings.into_iter().filter_map(Option::as_deref).collect();
+        report.warning = (!warnings.is_empty()).then(|| warnings.join("; "));
         report
     }
 
@@ -365,6 +390,12 @@ impl Source for PostgresCapture {
         // Rows that are gone here must not stay where they were written.
         self.take_again(all.into_iter().map(|table| (table, true)).collect())
     }
+}
+
+fn tables_changed() -> ConnectorError {
+    let message =
+        "a table's replica identity has changed; the source reconnects to update its publication";
+    ConnectorError::new(ErrorKind::Unavailable, message)
 }
 
 /// Names of the slot and the publication where none are given: the workflow's own, in the signs that a slot may have.
@@ -392,7 +423,7 @@ impl PostgresCaptureConfig {
     pub(super) fn flight(&self, cx: &SourceContext) -> Result<Flight, ConnectorError> {
         let own = || own_name(cx);
         Ok(Flight {
-            origin: Origin::of(&self.access())?,
+            origin: Origin::of(self)?,
             slot: self.slot_name.clone().unwrap_or_else(own),
             publication: self.publication_name.clone().unwrap_or_else(own),
             snapshot: self.snapshot,
@@ -421,7 +452,7 @@ impl SourceConnector for PostgresCapture {
         rereadable: true,
         partial: false,
     };
-    const VERIFIED: Option<&'static str> = Some("PostgreSQL 15");
+    const VERIFIED: Option<&'static str> = Some("PostgreSQL 14, 15 and 18");
     type Config = PostgresCaptureConfig;
     type At = PostgresPlace;
 
@@ -438,7 +469,7 @@ impl SourceConnector for PostgresCapture {
 
     async fn probe(config: &Self::Config) -> Result<(), ConnectorError> {
         let reached = async {
-            let origin = Origin::of(&config.access())?;
+            let origin = Origin::of(config)?;
             let mut connection = origin.connect(super::login::Purpose::Replication).await?;
             slot::identify(&mut connection).await.map(|_| ())
         };

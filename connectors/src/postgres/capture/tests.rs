@@ -4,7 +4,9 @@ mod again;
 mod contract;
 mod copying;
 mod gaps;
+mod identity;
 mod kills;
+mod locks;
 mod login;
 mod setup;
 mod stream;
@@ -23,7 +25,7 @@ use hermod_sdk::{
     ConnectorError, Message, Operation, Position, Read, ReadLimit, Source, SourceConnector as _,
     SourceContext,
 };
-use hermod_testkit::Postgres;
+use hermod_testkit::{Canary, Postgres};
 use serde_json::Value;
 use tokio::time::timeout;
 
@@ -38,26 +40,28 @@ const LIMIT: ReadLimit = ReadLimit {
 
 /// Starts a server whose log has what capture needs.
 fn start() -> Postgres {
-    Postgres::start_with(&[
-        ("wal_level", "logical"),
-        ("max_replication_slots", "100"),
-        ("max_wal_senders", "100"),
-        ("max_connections", "300"),
-        ("fsync", "off"),
-    ])
+    Postgres::start_with(&[("wal_level", "logical")])
 }
 
-/// One server for all tests that do not harm it.
+/// One server for all tests that do not harm it, with capacity for all of them.
 fn shared() -> &'static Postgres {
     static SERVER: OnceLock<Postgres> = OnceLock::new();
-    SERVER.get_or_init(start)
+    SERVER.get_or_init(|| {
+        Postgres::start_with(&[
+            ("wal_level", "logical"),
+            ("max_replication_slots", "100"),
+            ("max_wal_senders", "100"),
+            ("max_connections", "300"),
+        ])
+    })
 }
 
-/// A schema of the test's own, with a slot and a publication of its own.
+/// A schema of the test's own, with a slot and a publication of its own, and a canary on its tables.
 struct Site<'a> {
     server: &'a Postgres,
     name: String,
     config: PostgresCaptureConfig,
+    canary: Canary,
 }
 
 impl<'a> Site<'a> {
@@ -72,15 +76,29 @@ impl<'a> Site<'a> {
         config.slot_name = Some(name.clone());
         config.publication_name = Some(name.clone());
         config.heartbeat_ms = 3_600_000;
-        let site = Self {
-            server,
-            name,
-            config,
-        };
+        let site = Self::on(server, &name, &config);
         if !sql.is_empty() {
             site.run(sql);
         }
         site
+    }
+
+    /// Goes on with a schema that is there already.
+    fn on(server: &'a Postgres, name: &str, config: &PostgresCaptureConfig) -> Self {
+        Self {
+            server,
+            name: name.to_owned(),
+            config: config.clone(),
+            canary: server.canary("postgres", name),
+        }
+    }
+
+    fn context(&self) -> SourceContext {
+        SourceContext {
+            workflow: self.name.clone().into(),
+            source: "s".into(),
+            generation: 1,
+        }
     }
 
     /// Runs statements in the schema, as one transaction.
@@ -91,14 +109,9 @@ impl<'a> Site<'a> {
     }
 
     async fn open(&self, position: Option<Position>) -> Result<PostgresCapture, ConnectorError> {
-        let cx = SourceContext {
-            workflow: self.name.clone().into(),
-            source: "s".into(),
-            generation: 1,
-        };
         timeout(
             PATIENCE,
-            PostgresCapture::open(self.config.clone(), position, cx),
+            PostgresCapture::open(self.config.clone(), position, self.context()),
         )
         .await
         .expect("a capture opens in time")

@@ -51,15 +51,16 @@ pub(super) async fn units(
     publication: &str,
 ) -> Result<Vec<Unit>, ConnectorError> {
     let publication = literal(publication);
+    // I11: `pg_partition_tree` would keep each partition locked while it waits for the next.
     let rows = catalog
         .query(&format!(
             "SELECT c.oid, n.nspname, c.relname, c.relreplident, l.oid, ln.nspname, l.relname, \
              pg_relation_size(l.oid) / current_setting('block_size')::int, pg_relation_filenode(l.oid) \
              FROM pg_publication_tables p JOIN pg_namespace n ON n.nspname = p.schemaname \
              JOIN pg_class c ON c.relnamespace = n.oid AND c.relname = p.tablename, \
-             LATERAL (SELECT c.oid AS id WHERE c.relkind <> 'p' UNION ALL \
-             SELECT relid FROM pg_partition_tree(c.oid) WHERE isleaf AND c.relkind = 'p') leaf \
-             JOIN pg_class l ON l.oid = leaf.id JOIN pg_namespace ln ON ln.oid = l.relnamespace \
+             LATERAL (WITH RECURSIVE tree (id) AS (SELECT c.oid UNION ALL SELECT h.inhrelid FROM tree \
+             JOIN pg_inherits h ON h.inhparent = tree.id WHERE c.relkind = 'p') SELECT id FROM tree) leaf \
+             JOIN pg_class l ON l.oid = leaf.id AND l.relkind <> 'p' JOIN pg_namespace ln ON ln.oid = l.relnamespace \
              WHERE p.pubname = {publication} ORDER BY l.oid::bigint"
         ))
         .await?;
@@ -240,7 +241,8 @@ pub(super) async fn again(
     if tables.is_empty() {
         wanted = all.into_iter().map(|unit| unit.published).collect();
     }
-    let keyless = keyless(catalog, publication).await?;
+    let ids: Vec<_> = wanted.iter().map(|published| published.id).collect();
+    let keyless = without_key(catalog, &ids).await?;
     for published in &wanted {
         if keyless.contains(&published.id) {
             let Published { schema, name, .. } = published;
@@ -250,17 +252,20 @@ pub(super) async fn again(
             return Err(ConnectorError::new(ErrorKind::Invalid, message).with_mend(mend));
         }
     }
-    Ok(wanted.into_iter().map(|published| published.id).collect())
+    Ok(ids)
 }
 
-/// Lists the published tables that have nothing by which their rows could be told apart.
-async fn keyless(catalog: &mut Catalog, publication: &str) -> Result<HashSet<u32>, ConnectorError> {
+/// Returns those of some tables that have nothing by which their rows could be told apart.
+pub(super) async fn without_key(
+    catalog: &mut Catalog,
+    tables: &[u32],
+) -> Result<HashSet<u32>, ConnectorError> {
+    let ids: Vec<_> = tables.iter().map(u32::to_string).collect();
     let rows = catalog
         .query(&format!(
-            "SELECT c.oid FROM pg_publication_tables p JOIN pg_namespace n ON n.nspname = p.schemaname \
-             JOIN pg_class c ON c.relnamespace = n.oid AND c.relname = p.tablename WHERE p.pubname = {} AND NOT EXISTS \
+            "SELECT c.oid FROM pg_class c WHERE c.oid = ANY ('{{{}}}'::oid[]) AND NOT EXISTS \
              (SELECT 1 FROM pg_index i WHERE i.indrelid = c.oid AND (i.indisprimary OR c.relreplident = 'i' AND i.indisreplident))",
-            literal(publication)
+            ids.join(",")
         ))
         .await?;
     let ids = rows.into_iter().flatten().flatten();

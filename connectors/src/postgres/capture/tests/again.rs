@@ -185,7 +185,7 @@ async fn tables_are_taken_again_in_the_order_that_an_extension_gives_to_their_ke
     assert_eq!((keys("t"), keys("u")), (2500, 2500));
     assert_eq!(capture.report().warning, None);
     capture.close().await.unwrap();
-    site.run("DROP EXTENSION citext CASCADE; DROP EXTENSION ltree CASCADE");
+    site.run("DROP TABLE t, u; DROP EXTENSION citext CASCADE; DROP EXTENSION ltree CASCADE");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -10,7 +10,7 @@ use hermod_sdk::{
 use hermod_testkit::Postgres;
 use serde_json::json;
 
-use super::{PostgresCapture, start};
+use super::PostgresCapture;
 
 struct Table {
     server: Postgres,
@@ -61,6 +61,9 @@ impl SourceDriver for Table {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_capture_keeps_the_contract_of_sources() {
-    let server = start();
+    // Each check of the suite has a slot of its own.
+    let settings = [("wal_level", "logical"), ("max_replication_slots", "100")];
+    let server = Postgres::start_with(&settings);
+    let _canary = server.canary("postgres", "public");
     check_source(&mut Table { server, count: 0 }).await;
 }

@@ -249,7 +249,7 @@ async fn a_table_without_a_key_that_is_written_anew_meanwhile_stops_the_copy() {
     let site = Site::new(
         shared(),
         &["t", "u"],
-        "CREATE TABLE t (id int PRIMARY KEY); CREATE TABLE u (n int); \
+        "CREATE TABLE t (id int PRIMARY KEY); CREATE TABLE u (n int); ALTER TABLE u REPLICA IDENTITY FULL; \
          INSERT INTO t SELECT generate_series(1, 100); INSERT INTO u SELECT generate_series(1, 100)",
     );
     let mut capture = site.open(None).await.unwrap();

@@ -87,14 +87,6 @@ fn promote(server: &mut Postgres) {
     assert_eq!(server.psql("SELECT pg_promote()"), "t");
 }
 
-fn on<'a>(server: &'a Postgres, name: &str, config: &PostgresCaptureConfig) -> Site<'a> {
-    Site {
-        server,
-        name: name.to_owned(),
-        config: config.clone(),
-    }
-}
-
 fn copy(from: &std::path::Path, to: &std::path::Path) {
     let status = Command::new("cp").arg("-a").args([from, to]).status();
     assert!(status.unwrap().success());
@@ -108,8 +100,8 @@ async fn a_standby_that_lacked_what_was_read_is_a_gap_with_its_bounds() {
         (site.name, site.config)
     };
     config.snapshot = PostgresSnapshot::Never;
-    let mut capture = on(&server, &name, &config).open(None).await.unwrap();
-    on(&server, &name, &config).run("INSERT INTO t VALUES (1)");
+    let mut capture = Site::on(&server, &name, &config).open(None).await.unwrap();
+    Site::on(&server, &name, &config).run("INSERT INTO t VALUES (1)");
     let (_, early) = read(&mut capture, 1).await;
     capture.close().await.unwrap();
     // The standby has all up to here.
@@ -120,11 +112,11 @@ async fn a_standby_that_lacked_what_was_read_is_a_gap_with_its_bounds() {
     );
     copy(&data, &standby);
     server.restart();
-    let mut capture = on(&server, &name, &config)
+    let mut capture = Site::on(&server, &name, &config)
         .open(Some(early.clone()))
         .await
         .unwrap();
-    on(&server, &name, &config).run("INSERT INTO t VALUES (2)");
+    Site::on(&server, &name, &config).run("INSERT INTO t VALUES (2)");
     let (_, late) = read(&mut capture, 1).await;
     capture.close().await.unwrap();
     server.kill();
@@ -132,15 +124,19 @@ async fn a_standby_that_lacked_what_was_read_is_a_gap_with_its_bounds() {
     std::fs::rename(&standby, &data).unwrap();
     promote(&mut server);
     // Its log is soon longer than what was read of the other.
-    on(&server, &name, &config).run("INSERT INTO t SELECT generate_series(3, 3000)");
-    let error = gap(&on(&server, &name, &config), &late).await.to_string();
+    Site::on(&server, &name, &config).run("INSERT INTO t SELECT generate_series(3, 3000)");
+    let error = gap(&Site::on(&server, &name, &config), &late)
+        .await
+        .to_string();
     let read = format!(
         "before it had all that was captured up to `{}`",
         place(&late).lsn
     );
     assert!(error.contains(&read), "{error}");
     // It had this one; its slot, which no standby keeps before PostgreSQL 17, is another matter.
-    let error = gap(&on(&server, &name, &config), &early).await.to_string();
+    let error = gap(&Site::on(&server, &name, &config), &early)
+        .await
+        .to_string();
     assert!(error.contains("is no failover slot"), "{error}");
 }
 
@@ -217,7 +213,7 @@ async fn a_table_without_a_key_that_is_filled_anew_before_its_turn_is_a_gap_with
         shared(),
         &["t", "k"],
         "CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t SELECT generate_series(1, 50); \
-         CREATE TABLE k (v int); INSERT INTO k VALUES (1)",
+         CREATE TABLE k (v int); ALTER TABLE k REPLICA IDENTITY FULL; INSERT INTO k VALUES (1)",
     );
     let mut capture = site.open(None).await.unwrap();
     let (_, position) = read(&mut capture, 10).await;

@@ -62,11 +62,7 @@ async fn sweep(seed: u64) {
     let (mut folded, mut position) = (Folded::default(), None);
     for _ in 0..14 {
         {
-            let site = Site {
-                server: &server,
-                name: name.clone(),
-                config: config.clone(),
-            };
+            let site = Site::on(&server, &name, &config);
             let stops = AtomicBool::new(false);
             let mut writer = Dice(dice.roll(u64::MAX) | 1);
             let wanted = 200 + dice.roll(1500) as usize;
@@ -88,11 +84,7 @@ async fn sweep(seed: u64) {
             server.restart();
         }
     }
-    let site = Site {
-        server: &server,
-        name,
-        config,
-    };
+    let site = Site::on(&server, &name, &config);
     site.run("INSERT INTO t VALUES (-1, 0, 'last')");
     let mut capture = open(&site, position.as_ref()).await;
     let mut is_last = false;

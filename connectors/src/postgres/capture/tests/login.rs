@@ -54,9 +54,7 @@ async fn connect(server: &Postgres, user: &str, more: &str) -> Result<String, Co
     let mut config = PostgresCaptureConfig::new(["t"]);
     let url = server.url().replace("postgres@", &format!("{user}@"));
     config.connection_string = Some(Secret::new(format!("{url}?{more}")));
-    let mut connection = Origin::of(&config.access())?
-        .connect(Purpose::Replication)
-        .await?;
+    let mut connection = Origin::of(&config)?.connect(Purpose::Replication).await?;
     let rows = connection
         .query("SELECT current_user, ssl FROM pg_stat_ssl WHERE pid = pg_backend_pid()")
         .await?;

@@ -4,14 +4,6 @@ use hermod_sdk::{Dataset, Weight};
 
 use super::*;
 
-fn cx(site: &Site<'_>) -> SourceContext {
-    SourceContext {
-        workflow: site.name.clone().into(),
-        source: "s".into(),
-        generation: 1,
-    }
-}
-
 #[tokio::test(flavor = "multi_thread")]
 async fn case_pg18_each_partition_without_identity_is_found_with_its_mend() {
     let site = Site::new(
@@ -23,7 +15,7 @@ async fn case_pg18_each_partition_without_identity_is_found_with_its_mend() {
     let found = PostgresCapture::check(&site.config).await.unwrap();
     let mends: Vec<_> = found
         .iter()
-        .filter(|found| found.weight != Weight::Fault)
+        .filter(|found| found.weight == Weight::Fault)
         .map(|found| found.mend.as_deref().unwrap())
         .collect();
     for table in ["low", "bare"] {
@@ -127,7 +119,7 @@ async fn slot_and_publication_go_with_the_workflow() {
     );
     assert_eq!(site.run(&left), "2");
     for _ in 0..2 {
-        PostgresCapture::remove(&site.config, &cx(&site))
+        PostgresCapture::remove(&site.config, &site.context())
             .await
             .unwrap();
         assert_eq!(site.run(&left), "0");
@@ -186,7 +178,7 @@ async fn a_slot_that_keeps_too_much_is_dropped_before_the_disk_is_full() {
 async fn what_is_left_over_is_known_by_the_slot_and_not_by_the_publication() {
     let mut site = Site::new(shared(), &["t"], "CREATE TABLE t (id int PRIMARY KEY)");
     site.config.snapshot = PostgresSnapshot::Never;
-    let (name, cx) = (site.name.clone(), cx(&site));
+    let (name, cx) = (site.name.clone(), site.context());
     let before = PostgresCapture::traces(&site.config, &cx);
     let earlier = site.config.clone();
     site.open(None).await.unwrap().close().await.unwrap();
@@ -434,7 +426,7 @@ async fn captures_that_change_a_publication_at_once_all_stand_in_it() {
     let slots: Vec<_> = (0..8).map(|nth| format!("{name}_{nth}")).collect();
     let mut captures = tokio::task::JoinSet::new();
     for slot in slots.clone() {
-        let (mut config, cx) = (site.config.clone(), cx(&site));
+        let (mut config, cx) = (site.config.clone(), site.context());
         config.slot_name = Some(slot);
         captures.spawn(async move {
             let capture = PostgresCapture::open(config.clone(), None, cx.clone()).await;

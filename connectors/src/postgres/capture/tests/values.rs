@@ -91,3 +91,36 @@ async fn a_type_that_is_made_in_the_same_transaction_is_known() {
     );
     capture.close().await.unwrap();
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn i13_a_byte_that_the_server_cannot_convert_stops_no_row() {
+    use hermod_testkit::Databases as _;
+    let mut site = Site::new(shared(), &[], "");
+    let (server, name) = (site.server, site.name.clone());
+    server.psql(&format!(
+        "CREATE DATABASE {name} ENCODING 'WIN1252' TEMPLATE template0"
+    ));
+    let run = |sql: &str| {
+        server
+            .run(&format!("{name}?client_encoding=UTF8"), sql)
+            .unwrap()
+    };
+    let _canary = server.canary(&name, "public");
+    run(
+        r#"CREATE TABLE "café" ("clé" text PRIMARY KEY, v text); INSERT INTO "café" VALUES ('é', E'€\x81')"#,
+    );
+    site.config.connection_string = Some(hermod_sdk::Secret::new(server.address(&name)));
+    site.config.tables = vec!["café".to_owned()];
+    let mut capture = site.open(None).await.unwrap();
+    let (mut rows, _) = read(&mut capture, 1).await;
+    run(r#"UPDATE "café" SET v = E'\x9d'; INSERT INTO "café" VALUES ('ü', NULL)"#);
+    rows.extend(read(&mut capture, 2).await.0);
+    assert!(rows.iter().all(|row| &*row.table == "café"));
+    let wanted = [
+        "{\"clé\":\"é\",\"v\":\"€\u{81}\"}",
+        "{\"clé\":\"é\",\"v\":\"\u{9d}\"}",
+        "{\"clé\":\"ü\",\"v\":null}",
+    ];
+    assert_eq!(rows.iter().map(payload).collect::<Vec<_>>(), wanted);
+    capture.close().await.unwrap();
+}
