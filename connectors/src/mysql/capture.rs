@@ -10,7 +10,8 @@
 //!   [`table`]: how rows become messages.
 //! - [`kind`], [`charset`] and [`value`]: what a column is, and how its values are written; [`catalog`]: what the server says.
 //! - [`copier`] copies earlier rows in pieces ([`piece`]), [`window`] keeps them apart from what changes meanwhile, and
-//!   [`rest`] is what remains of a row then; [`whole`] copies tables that no key parts.
+//!   [`rest`] is what remains of a row then; [`whole`] copies tables that no key parts. [`visibility`] and
+//!   [`prepared`] make sure, without locks, that a read sees what the log has.
 //! - [`position`]: how far all of this has come; [`scope`]: which tables are meant.
 
 mod binlog;
@@ -36,6 +37,7 @@ pub(super) mod spelled;
 mod statement;
 mod table;
 mod value;
+mod visibility;
 mod whole;
 mod window;
 

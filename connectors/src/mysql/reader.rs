@@ -119,7 +119,8 @@ impl MysqlReader {
         };
         for sql in [
             "SET SESSION TRANSACTION ISOLATION LEVEL READ COMMITTED, READ ONLY".to_owned(),
-            format!("SET SESSION {limit}"),
+            // I11: a transaction that stayed open between two polls would keep DDL, and all writers behind it, waiting.
+            format!("SET SESSION {limit}, autocommit = 1"),
         ] {
             session.run(&sql).await.map_err(refused)?;
         }

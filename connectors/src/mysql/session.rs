@@ -83,10 +83,45 @@ impl Session {
         };
         match timeout(limit, answer).await {
             Ok(answer) => answer,
-            Err(_) => Err(Failure::Late {
-                server: self.packets.server.clone(),
-                limit,
-            }),
+            Err(_) => Err(self.late(limit)),
+        }
+    }
+
+    fn late(&self, limit: Duration) -> Failure {
+        Failure::Late {
+            server: self.packets.server.clone(),
+            limit,
+        }
+    }
+
+    /// Like [`ask`](Self::ask), with a deadline for the start of the answer.
+    pub(super) async fn ask_within(&mut self, sql: &str, limit: Duration) -> Result<bool, Failure> {
+        let answer = timeout(limit, self.ask(sql)).await;
+        answer.unwrap_or_else(|_| Err(self.late(limit)))
+    }
+
+    /// Like [`next_row`](Self::next_row), but fails once the server has been silent for so long.
+    pub(super) async fn next_row_within(
+        &mut self,
+        silence: Duration,
+    ) -> Result<Option<TextRow>, Failure> {
+        let packet = self.next_packet(silence).await?;
+        Ok((!rows::is_end(&packet)).then(|| TextRow::new(packet)))
+    }
+
+    /// Waits for a packet, for as long as bytes keep coming.
+    #[inline]
+    async fn next_packet(&mut self, silence: Duration) -> Result<Bytes, Failure> {
+        loop {
+            if self.packets.has_packet() {
+                return self.packets.answer().await;
+            }
+            let heard = self.heard.load(Ordering::Relaxed);
+            match timeout(silence, self.packets.answer()).await {
+                Ok(packet) => return packet,
+                Err(_) if self.heard.load(Ordering::Relaxed) > heard => {}
+                Err(_) => return Err(self.late(silence)),
+            }
         }
     }
 
@@ -157,7 +192,7 @@ impl Session {
         self.packets
             .command(Command::COM_REGISTER_SLAVE as u8, body)
             .await?;
-        self.packets.answer().await.map(|_| ())
+        self.next_packet(self.limit).await.map(|_| ())
     }
 
     /// Asks for the server's log; from then on only [`next_event`](Self::next_event) may be called.
@@ -171,22 +206,7 @@ impl Session {
     /// # Cancel safety
     /// Dropping the future loses nothing.
     pub(super) async fn next_event(&mut self, silence: Duration) -> Result<Option<Bytes>, Failure> {
-        let mut packet = loop {
-            if self.packets.has_packet() {
-                break self.packets.answer().await?;
-            }
-            let heard = self.heard.load(Ordering::Relaxed);
-            match timeout(silence, self.packets.answer()).await {
-                Ok(packet) => break packet?,
-                Err(_) if self.heard.load(Ordering::Relaxed) > heard => {}
-                Err(_) => {
-                    return Err(Failure::Late {
-                        server: self.packets.server.clone(),
-                        limit: silence,
-                    });
-                }
-            }
-        };
+        let mut packet = self.next_packet(silence).await?;
         match packet.first() {
             Some(0) => {
                 packet = packet.slice(1..);

@@ -45,6 +45,13 @@ impl Found {
         format!("{}.{}", named(&self.database), named(&self.name))
     }
 
+    /// Whether its engine has table locks only, so that a read keeps writers waiting.
+    pub(super) fn locks_writers_out(&self) -> bool {
+        let engines = ["MyISAM", "MRG_MyISAM", "Aria", "MEMORY", "CSV"];
+        let mut engines = engines.iter();
+        engines.any(|engine| self.engine.eq_ignore_ascii_case(engine))
+    }
+
     /// Returns the list of a SELECT that [`Reading::write_selected`] reads.
     pub(super) fn select(&self) -> String {
         let columns = self.columns.iter().map(|column| match column.kind {

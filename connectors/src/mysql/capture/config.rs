@@ -44,7 +44,7 @@ pub struct MysqlCaptureConfig {
     #[serde(default)]
     #[schemars(range(min = 1))]
     pub port: Option<u16>,
-    /// User. It needs the rights SELECT, REPLICATION SLAVE and REPLICATION CLIENT, and at MySQL LOCK TABLES.
+    /// User. It needs the rights SELECT, REPLICATION SLAVE and REPLICATION CLIENT.
     #[serde(default, alias = "username")]
     pub user: Option<String>,
     /// Password of that user.

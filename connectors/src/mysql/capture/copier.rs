@@ -3,26 +3,30 @@
 use std::{collections::VecDeque, sync::Arc, time::Duration};
 
 use hermod_sdk::{ConnectorError, ErrorKind};
-use tokio::{task::JoinSet, time::Instant};
+use tokio::{sync::watch, task::JoinSet, time::Instant};
 
 use super::{
     catalog,
     charset::Charsets,
+    config::MysqlCaptureConfig,
     piece::{At, Copied, Piece, Range, Trouble, is_held_up},
     position::{MysqlCopied, MysqlPlace},
     scope::{Scope, has_word},
     window::Windows,
 };
-use crate::mysql::{address::Address, failure::Failure, session::Session};
+use crate::mysql::{failure::Failure, session::Session};
 
 /// The server's error for a column that is not there.
 const UNKNOWN_COLUMN: u16 = 1054;
 /// Before a locked table is looked at again: the log is followed meanwhile.
 const PAUSE: Duration = Duration::from_secs(5);
 
+/// How long the server may be silent while it reads rows.
+pub(super) const SILENCE: Duration = Duration::from_mins(2);
+
 /// Reads pieces over several connections, and gives them out in order.
 pub(super) struct Copier {
-    address: Address,
+    config: MysqlCaptureConfig,
     tables: VecDeque<Arc<Copied>>,
     /// Key up to which the first of the tables is planned.
     planned: Vec<String>,
@@ -36,6 +40,8 @@ pub(super) struct Copier {
     unparted: Vec<(String, String)>,
     /// Before then no further piece is begun.
     held_until: Instant,
+    /// XA transactions that the stream has seen prepared and not yet ended.
+    prepared: watch::Sender<Vec<u32>>,
 }
 
 /// A piece that is being read, or was.
@@ -58,12 +64,12 @@ pub(super) struct Ready {
 impl Copier {
     /// Goes on with a copy where it stood.
     pub(super) async fn begin(
-        address: &Address,
+        config: &MysqlCaptureConfig,
         (scope, charsets): (&Scope, &Charsets),
         mut progress: MysqlCopied,
         connections: usize,
     ) -> Result<Self, ConnectorError> {
-        let mut session = connect(address).await?;
+        let mut session = connect(config).await?;
         let only = progress.only.as_ref();
         let only = only.map(|(database, table)| scope.only(database, table));
         let scope = only.as_ref().unwrap_or(scope);
@@ -122,7 +128,7 @@ impl Copier {
             progress.whole = scope.all_in_short(names).map(Into::into);
         }
         Ok(Self {
-            address: address.clone(),
+            config: config.clone(),
             tables,
             planned,
             connections,
@@ -132,6 +138,7 @@ impl Copier {
             progress,
             unparted,
             held_until: Instant::now(),
+            prepared: watch::Sender::default(),
         })
     }
 
@@ -174,6 +181,9 @@ impl Copier {
         windows: &mut Windows,
         place: &MysqlPlace,
     ) -> Result<bool, ConnectorError> {
+        if *self.prepared.borrow() != place.prepared {
+            self.prepared.send_replace(place.prepared.clone());
+        }
         if self.held_until > Instant::now() {
             return Ok(true);
         }
@@ -184,7 +194,7 @@ impl Copier {
             };
             let mut session = match self.idle.pop() {
                 Some(session) => session,
-                None => patient(&self.address).await?,
+                None => connect(&self.config).await?,
             };
             let after = std::mem::take(&mut self.planned);
             let range = match table.plan(&mut session, after.clone()).await {
@@ -211,11 +221,6 @@ impl Copier {
                 self.planned.clone_from(&range.up_to);
             }
             let number = windows.begin(&table.table.database, &table.table.name);
-            let from = At {
-                file: place.file.clone(),
-                offset: place.at,
-                gtids: String::new(),
-            };
             let name = format!(
                 "{}:{}.{}",
                 self.progress.began, table.found.database, table.found.name
@@ -226,12 +231,12 @@ impl Copier {
                 range: range.clone(),
                 piece: None,
             });
-            let is_prepared = !place.prepared.is_empty();
+            let (hidden, mut prepared) = (place.prepared.clone(), self.prepared.subscribe());
             self.reads.spawn(async move {
-                let from = (&from, is_prepared);
-                let piece = table
-                    .read_through(&mut session, (&range, &name), from)
-                    .await;
+                // The server lists a prepared transaction only some time after it has logged it. The sender outlives this task.
+                let have_ended = |now: &Vec<u32>| !hidden.iter().any(|id| now.contains(id));
+                prepared.wait_for(have_ended).await.ok();
+                let piece = table.read_through(&mut session, (&range, &name)).await;
                 (session, number, piece)
             });
         }
@@ -312,30 +317,20 @@ impl Copier {
     }
 }
 
-/// Opens a session that reads rows.
-pub(super) async fn connect(address: &Address) -> Result<Session, Failure> {
-    let mut session = Session::connect(address).await?;
-    // A snapshot of MariaDB needs the one; MySQL's locks reach beyond the rows under any but the other.
-    let level = if session.is_mariadb() {
-        "REPEATABLE READ"
-    } else {
-        "READ COMMITTED"
-    };
+/// Opens a session that reads rows. Secrets are read again.
+pub(super) async fn connect(config: &MysqlCaptureConfig) -> Result<Session, ConnectorError> {
+    let address = config.address()?;
+    let mut session = Session::connect(&address).await?;
+    // I11: under SERIALIZABLE, which may be the server's default, a plain read locks rows.
     session
-        .run(&format!("SET SESSION TRANSACTION ISOLATION LEVEL {level}"))
+        .run("SET SESSION TRANSACTION ISOLATION LEVEL REPEATABLE READ")
         .await?;
-    // Rows wait for whoever reads the source.
-    session.run("SET net_write_timeout = 86400").await?;
-    Ok(session)
-}
-
-/// Opens a session that gives a locked table up before we give the server up.
-async fn patient(address: &Address) -> Result<Session, Failure> {
-    let mut session = connect(address).await?;
-    let patience = (address.limit.as_secs() / 2).max(1);
-    session
-        .run(&format!("SET lock_wait_timeout = {patience}"))
-        .await?;
+    // No transaction stays open by accident, rows wait for whoever reads the source, and a locked table is given up before we
+    // give the server up.
+    let patience = (address.limit.min(SILENCE).as_secs() / 2).max(1);
+    let settings =
+        format!("SET autocommit = 1, net_write_timeout = 86400, lock_wait_timeout = {patience}");
+    session.run(&settings).await?;
     Ok(session)
 }
 
@@ -346,15 +341,12 @@ fn is_gone(failure: &Failure) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use std::time::Duration;
-
     use super::*;
-    use crate::mysql::address::Parts;
 
     #[tokio::test]
     async fn a_piece_whose_task_fails_ends_the_copy_with_an_error() {
         let mut copier = Copier {
-            address: Address::of(Parts::default(), Duration::from_secs(1)).unwrap(),
+            config: MysqlCaptureConfig::new(["t"]),
             tables: VecDeque::new(),
             planned: Vec::new(),
             connections: 1,
@@ -364,6 +356,7 @@ mod tests {
             progress: MysqlCopied::default(),
             unparted: Vec::new(),
             held_until: Instant::now(),
+            prepared: watch::Sender::default(),
         };
         copier.reads.spawn(async { panic!("as a library may") });
         let error = copier.wait().await.unwrap_err();

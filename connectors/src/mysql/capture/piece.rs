@@ -4,17 +4,19 @@ use std::{cmp::Ordering, time::Duration};
 
 use bytes::Bytes;
 use hermod_sdk::Message;
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 
 use super::{
     binlog::Damage,
     catalog::{Found, named},
     change::Changes,
+    copier::SILENCE,
     kind::Kind,
     position::compare_files,
     prepared,
     table::Table,
     value::hex,
+    visibility,
 };
 use crate::mysql::{
     failure::Failure,
@@ -25,7 +27,9 @@ use crate::mysql::{
 const BYTES: u64 = if cfg!(test) { 512 << 10 } else { 4 << 20 };
 const ROWS_MIN: u64 = 100;
 const ROWS_MAX: u64 = 20_000;
-/// Before locked rows are read again.
+/// How often a snapshot says that it is still waiting for commits.
+const WARN_EVERY: Duration = Duration::from_secs(10);
+/// Before a locked table is read again.
 const PAUSE: Duration = Duration::from_millis(100);
 
 /// A table that is copied piece by piece.
@@ -56,7 +60,7 @@ pub(super) struct At {
 }
 
 impl At {
-    fn is_before(&self, other: &Self) -> bool {
+    pub(super) fn is_before(&self, other: &Self) -> bool {
         compare_files(&self.file, &other.file).then(self.offset.cmp(&other.offset))
             == Ordering::Less
     }
@@ -196,20 +200,18 @@ impl Copied {
             .collect()
     }
 
-    /// Reads a piece, as often as it takes where others lock its rows.
+    /// Reads a piece that has everything which is in the log now. It waits as long as others lock the whole table.
     pub(super) async fn read_through(
         &self,
         session: &mut Session,
         (range, name): (&Range, &str),
-        from: (&At, bool),
     ) -> Result<Piece, Trouble> {
+        self.wait_for_commits(session).await?;
         loop {
-            match self.read(session, (range, name), from).await {
+            match self.read(session, (range, name)).await {
                 Err(Trouble::Failure(failure)) if is_held_up(&failure) => {
                     let (table, failure) = (self.found.sql(), failure.to_string());
-                    tracing::info!(table, failure, "locked rows are read again");
-                    // After some of these errors the transaction goes on.
-                    session.run("ROLLBACK").await?;
+                    tracing::info!(table, failure, "the table is locked and is read again");
                     sleep(PAUSE).await;
                 }
                 read => return read,
@@ -217,30 +219,36 @@ impl Copied {
         }
     }
 
-    /// Reads a piece. Everything that the log has up to `from` is in it, also what `is_prepared` there and not committed.
+    /// Waits until the rows of all transactions that are in the log now can be seen.
+    async fn wait_for_commits(&self, session: &mut Session) -> Result<(), Failure> {
+        let (table, deadline) = (self.found.sql(), || Instant::now() + WARN_EVERY);
+        while visibility::wait_for_commits(session, deadline())
+            .await?
+            .is_none()
+        {
+            tracing::warn!(
+                table,
+                "the snapshot waits for transactions that are in the binlog and not yet committed; check semi-synchronous replicas"
+            );
+        }
+        let mut pending = prepared::pending(session).await?;
+        while !prepared::wait_for_end(session, &mut pending, deadline()).await? {
+            tracing::warn!(
+                table,
+                "the snapshot waits for prepared XA transactions; `XA RECOVER` lists them, commit them or roll them back"
+            );
+        }
+        Ok(())
+    }
+
+    /// I11: a plain SELECT outside of a transaction locks no row, and holds the table's metadata lock only while it runs.
     async fn read(
         &self,
         session: &mut Session,
         (range, name): (&Range, &str),
-        (from, is_prepared): (&At, bool),
     ) -> Result<Piece, Trouble> {
-        // What is prepared from here on stands in the log behind `from`. What was prepared before our log began is asked for.
-        let is_exact = session.is_mariadb()
-            && !is_prepared
-            && prepared::committed(session).await?.is_some()
-            && look_from(session, from).await?;
-        // The log tells of a transaction shortly before its rows can be seen. MariaDB says which ones a snapshot has; elsewhere,
-        // and where some are prepared, a reader that asks for locks waits for those that are still under way.
-        let lock = if is_exact { "" } else { " LOCK IN SHARE MODE" };
-        if !is_exact {
-            // Outside of a transaction, reads lock nothing; under a higher level, they lock more than the rows.
-            session
-                .run("SET TRANSACTION ISOLATION LEVEL READ COMMITTED")
-                .await?;
-            session.run("START TRANSACTION").await?;
-        }
         let sql = format!(
-            "SELECT {columns} FROM {table}{condition} ORDER BY {key}{lock}",
+            "SELECT {columns} FROM {table}{condition} ORDER BY {key}",
             columns = self.found.select(),
             table = self.found.sql(),
             condition = self.condition(range),
@@ -248,13 +256,12 @@ impl Copied {
         );
         let mut changes = Changes::default();
         let (mut index, mut keys) = (0, Vec::new());
-        if session.ask(&sql).await? {
-            while let Some(row) = session.next_row().await? {
+        if session.ask_within(&sql, SILENCE).await? {
+            while let Some(row) = session.next_row_within(SILENCE).await? {
                 changes.take_text(&self.table, row.fields(), (name, &mut index))?;
                 keys.push(self.key_of(&row));
             }
         }
-        session.run("COMMIT").await?;
         let until = end_of_log(session).await?;
         let messages = changes.finish(&self.table, None).map(|mut message| {
             // The same row has the same id, however often it is read.
@@ -279,21 +286,6 @@ pub(super) enum Trouble {
     Failure(#[from] Failure),
     #[error(transparent)]
     Damage(#[from] Damage),
-}
-
-/// Begins a transaction that sees everything up to a place in the log. Returns false where the server does not say what it sees.
-async fn look_from(session: &mut Session, from: &At) -> Result<bool, Failure> {
-    loop {
-        let at = begin_snapshot(session).await?;
-        if !at.file.is_empty() && !at.is_before(from) {
-            return Ok(true);
-        }
-        session.run("ROLLBACK").await?;
-        if at.file.is_empty() {
-            return Ok(false);
-        }
-        // What the log has already told of is about to be seen, too.
-    }
 }
 
 /// Begins a transaction of MariaDB and returns the place in the log up to which it sees everything, and nothing behind it.

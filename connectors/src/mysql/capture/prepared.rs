@@ -3,6 +3,10 @@
 //! The log tells of their rows when they are prepared, and no snapshot sees them until they are committed: a copy of that
 //! moment would lack what stands in the log before it.
 
+use std::time::Duration;
+
+use tokio::time::{Instant, sleep};
+
 use super::{
     piece::{At, end_of_log},
     value::hex,
@@ -13,10 +17,53 @@ use crate::mysql::{
     session::{Session, TextRow},
 };
 
+/// MySQL's errors for `XA RECOVER` without the privilege `XA_RECOVER_ADMIN`.
+const DENIED: [u16; 2] = [1227, 1401];
+/// Between two looks at transactions that are waited for.
+const PAUSE: Duration = Duration::from_millis(20);
+
+/// Lists the prepared transactions; nothing if there may be some and the account may not list them. The privilege is not needed
+/// on a server whose applications have not used XA since it started.
+pub(super) async fn list(session: &mut Session) -> Result<Option<Vec<TextRow>>, Failure> {
+    match session.rows("XA RECOVER").await {
+        Err(failure) if failure.code().is_some_and(|code| DENIED.contains(&code)) => {
+            let sql = "SHOW GLOBAL STATUS LIKE 'Com_xa_start'";
+            let started = session.row(sql).await?.and_then(|row| row.number(1));
+            Ok((started == Some(0)).then(Vec::new))
+        }
+        rows => rows.map(Some),
+    }
+}
+
+/// Lists the prepared transactions.
+pub(super) async fn pending(session: &mut Session) -> Result<Vec<TextRow>, Failure> {
+    list(session).await?.ok_or_else(|| {
+        Failure::Login(
+            "applications use XA transactions on this server, and a snapshot must wait for the prepared ones or it misses their \
+             rows; run `GRANT XA_RECOVER_ADMIN ON *.* TO` this user"
+                .to_owned(),
+        )
+    })
+}
+
+/// Waits until prepared transactions have ended. Returns false, and leaves those that remain, if the deadline passes first.
+pub(super) async fn wait_for_end(
+    session: &mut Session,
+    waited_for: &mut Vec<TextRow>,
+    deadline: Instant,
+) -> Result<bool, Failure> {
+    while !waited_for.is_empty() && Instant::now() < deadline {
+        sleep(PAUSE).await;
+        let now = pending(session).await?;
+        waited_for.retain(|row| now.contains(row));
+    }
+    Ok(waited_for.is_empty())
+}
+
 /// Returns how many such transactions the server has committed so far; nothing while one is prepared. None came between two
 /// equal answers that stayed unseen.
 pub(super) async fn committed(session: &mut Session) -> Result<Option<String>, Failure> {
-    if !session.rows("XA RECOVER").await?.is_empty() {
+    if !pending(session).await?.is_empty() {
         return Ok(None);
     }
     let count = session

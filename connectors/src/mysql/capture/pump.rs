@@ -16,6 +16,7 @@ use tokio::{
 use super::{
     catalog,
     charset::Charsets,
+    config::MysqlCaptureConfig,
     copier::Copier,
     decoder::Decoder,
     outlet::Outlet,
@@ -35,7 +36,9 @@ const PLACE_EVERY: Duration = Duration::from_secs(5);
 const EVENTS_MAX: usize = 4096;
 
 pub(super) struct Pump {
+    /// As it was resolved when the source was opened. Later connections read their secrets again, from `config`.
     pub(super) address: Address,
+    pub(super) config: MysqlCaptureConfig,
     pub(super) scope: Scope,
     pub(super) charsets: Charsets,
     pub(super) place: MysqlPlace,
@@ -112,6 +115,11 @@ impl Pump {
                 Err(Stop::Failed(error)) => return outlet.fail(error).await,
             }
         }
+        // The copy may have taken long.
+        match self.config.address() {
+            Ok(address) => self.address = address,
+            Err(error) => return outlet.fail(error).await,
+        }
         let stream = match replica::follow(&self.address, &mut self.place, self.id).await {
             Ok(stream) => stream,
             Err(error) => return outlet.fail(error).await,
@@ -129,6 +137,10 @@ impl Pump {
         if let Err(Stop::Failed(error)) = self.follow(stream, &mut decoder, commands).await {
             decoder.outlet.fail(error).await;
         }
+    }
+
+    async fn connect(&self) -> Result<Session, ConnectorError> {
+        Ok(Session::connect(&self.config.address()?).await?)
     }
 
     async fn follow(
@@ -204,12 +216,12 @@ impl Pump {
         {
             let mut desk = match side.desk.take() {
                 Some(desk) => desk,
-                None => Session::connect(&self.address).await?,
+                None => self.connect().await?,
             };
             // After a long time the server has closed it.
             let mut columns = catalog::hidden(&mut desk, (&table.0, &table.1)).await;
             if columns.is_err() {
-                desk = Session::connect(&self.address).await?;
+                desk = self.connect().await?;
                 columns = catalog::hidden(&mut desk, (&table.0, &table.1)).await;
             }
             side.desk = Some(desk);

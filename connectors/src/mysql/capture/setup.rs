@@ -10,8 +10,10 @@ use super::{
     change::Changes,
     charset::Charsets,
     config::{MysqlCaptureConfig, MysqlSnapshot},
+    piece::Copied,
     scope::Scope,
     table::Table,
+    whole,
 };
 use crate::mysql::{
     failure::Failure,
@@ -161,27 +163,58 @@ async fn about(
         );
         findings.push(Finding::new(Weight::Warning, text));
     }
+    if copies && table.locks_writers_out() {
+        findings.push(about_table_locks(table));
+    }
     if table.is_versioned {
         let text = format!(
             "`{name}` keeps earlier versions of its rows, and the log tells of them as of other rows"
         );
         findings.push(Finding::new(Weight::Warning, text));
     }
-    let sql = format!(
-        "SELECT CONSTRAINT_NAME FROM information_schema.REFERENTIAL_CONSTRAINTS \
-         WHERE CONSTRAINT_SCHEMA = {} AND TABLE_NAME = {} \
-         AND (DELETE_RULE IN ('CASCADE', 'SET NULL') OR UPDATE_RULE IN ('CASCADE', 'SET NULL'))",
-        quoted(&table.database),
-        quoted(&table.name)
-    );
-    for row in session.rows(&sql).await? {
+    for key in cascading_keys(session, table).await? {
         let text = format!(
-            "rows of `{name}` that the foreign key `{}` changes or deletes are not in the server's log",
-            row.text(0)
+            "rows of `{name}` that the foreign key {key} changes or deletes are not in the server's log"
         );
         findings.push(Finding::new(Weight::Warning, text));
     }
     Ok(findings)
+}
+
+/// Returns the quoted names of a table's foreign keys that change its rows. MariaDB's catalog hides them from an account that may
+/// only SELECT, so they are taken from the table's definition.
+async fn cascading_keys(session: &mut Session, table: &Found) -> Result<Vec<String>, Failure> {
+    let sql = format!("SHOW CREATE TABLE {}", table.sql());
+    let definition = match session.row(&sql).await {
+        // A missing privilege has a finding of its own.
+        Err(Failure::Refused { .. }) => None,
+        row => row?.map(|row| row.text(1)),
+    };
+    let cascading = |line: &str| {
+        let constraint = line.trim_start().strip_prefix("CONSTRAINT ")?;
+        let (name, rest) = constraint.split_once(" FOREIGN KEY ")?;
+        let (_, actions) = rest.rsplit_once(')')?;
+        (actions.contains("CASCADE") || actions.contains("SET NULL")).then(|| name.to_owned())
+    };
+    let definition = definition.unwrap_or_default();
+    Ok(definition.lines().filter_map(cascading).collect())
+}
+
+/// Says what a snapshot does to the writers of a table whose engine has table locks only.
+fn about_table_locks(table: &Found) -> Finding {
+    let (name, engine) = (table.sql(), &table.engine);
+    let finding = match whole::check_engine(table) {
+        Err(refusal) if Copied::of(table.clone()).is_err() => {
+            Finding::new(Weight::Fault, refusal.to_string())
+        }
+        _ => Finding::new(
+            Weight::Warning,
+            format!(
+                "{name} uses the {engine} engine, so writers wait while a chunk of its snapshot is read"
+            ),
+        ),
+    };
+    finding.with_mend(format!("ALTER TABLE {name} ENGINE = InnoDB"))
 }
 
 /// Lists all tables that the account sees.

@@ -164,7 +164,7 @@ impl SourceConnector for MysqlCapture {
         rereadable: true,
         partial: false,
     };
-    const VERIFIED: Option<&'static str> = Some("MariaDB 10.11, not a real MySQL");
+    const VERIFIED: Option<&'static str> = Some("MySQL 8.4 and MariaDB 10.11");
     type Config = MysqlCaptureConfig;
     type At = MysqlPlace;
 
@@ -205,6 +205,7 @@ impl SourceConnector for MysqlCapture {
         let outlet = Outlet::new(sender, cx.generation);
         let pump = Pump {
             address: config.address()?,
+            config: config.clone(),
             scope,
             charsets,
             place: place.clone(),

@@ -1,4 +1,4 @@
-//! The capture against a real MariaDB.
+//! The capture against a real MariaDB and a real MySQL.
 
 mod again;
 mod cases;
@@ -7,11 +7,13 @@ mod copying;
 mod failover;
 mod kills;
 mod login;
+mod safety;
 mod server;
 mod setup;
 mod values;
 
 use std::{
+    ops::Deref,
     sync::{
         Arc,
         atomic::{AtomicU32, Ordering},
@@ -23,10 +25,15 @@ use hermod_sdk::{
     ConnectorError, Message, Position, Read, ReadLimit, Source, SourceContext, SourceEntry,
     SourceFactory, SourceOpener,
 };
+use hermod_testkit::Canary;
 use serde_json::{Value, json};
 
 use super::source::MysqlCapture;
-use server::MariaDb;
+use crate::mysql::{
+    address::{Address, Parts},
+    session::Session,
+};
+use server::{MariaDb, MySql, Server, numbers};
 
 const LIMIT: ReadLimit = ReadLimit {
     messages: 1000,
@@ -34,22 +41,60 @@ const LIMIT: ReadLimit = ReadLimit {
 };
 
 /// Makes a database of the test's own.
-fn database(server: &MariaDb) -> String {
+fn database(server: &dyn Server) -> String {
     static COUNT: AtomicU32 = AtomicU32::new(0);
     let name = format!("d{}", COUNT.fetch_add(1, Ordering::Relaxed));
-    server.sql(&format!("CREATE DATABASE {name} CHARACTER SET utf8mb4"));
+    server.run(&format!("CREATE DATABASE {name} CHARACTER SET utf8mb4"));
     name
 }
 
-fn factory(server: &MariaDb, database: &str, more: &Value) -> Arc<dyn SourceFactory> {
-    let mut config =
-        json!({"connection_string": server.url(), "tables": [format!("{database}.*")]});
+/// Opens a session of the application.
+async fn application(server: &dyn Server) -> Session {
+    connect(server.root_url()).await
+}
+
+async fn connect(url: String) -> Session {
+    let parts = Parts {
+        url: Some(url),
+        ..Parts::default()
+    };
+    let address = Address::of(parts, Duration::from_mins(1)).unwrap();
+    Session::connect(&address).await.unwrap()
+}
+
+/// Reads one of the server's counters.
+fn status(server: &dyn Server, name: &str) -> u64 {
+    let row = server.run(&format!("SHOW GLOBAL STATUS LIKE '{name}'"));
+    row.split('\t').next_back().unwrap().parse().unwrap()
+}
+
+/// A source's factory, with a canary on its database that runs for as long as the factory or one of its readers exists.
+#[derive(Clone)]
+struct WatchedFactory {
+    factory: Arc<dyn SourceFactory>,
+    canary: Arc<Canary>,
+}
+
+impl Deref for WatchedFactory {
+    type Target = dyn SourceFactory;
+
+    fn deref(&self) -> &Self::Target {
+        &*self.factory
+    }
+}
+
+fn factory(server: &dyn Server, database: &str, more: &Value) -> WatchedFactory {
+    let url = server.root_url().replace("root@", "capture@");
+    let mut config = json!({"connection_string": url, "tables": [format!("{database}.*")]});
     for (name, value) in more.as_object().into_iter().flatten() {
         config[name] = value.clone();
     }
     let opener = SourceEntry::of::<MysqlCapture>().configure(&config);
     match opener.unwrap_or_else(|problems| panic!("{problems}")) {
-        SourceOpener::Pull(factory) => factory,
+        SourceOpener::Pull(factory) => WatchedFactory {
+            factory,
+            canary: Arc::new(server.canary_on(database)),
+        },
         SourceOpener::Push { .. } => panic!("it is a source that is read"),
     }
 }
@@ -58,16 +103,17 @@ fn factory(server: &MariaDb, database: &str, more: &Value) -> Arc<dyn SourceFact
 struct Reader {
     source: Box<dyn Source>,
     position: Option<Position>,
+    _canary: Arc<Canary>,
 }
 
 impl Reader {
-    async fn open(factory: &dyn SourceFactory, position: Option<Position>) -> Self {
+    async fn open(factory: &WatchedFactory, position: Option<Position>) -> Self {
         let opened = Self::try_open(factory, position).await;
         opened.unwrap_or_else(|error| panic!("{}", error.report()))
     }
 
     async fn try_open(
-        factory: &dyn SourceFactory,
+        factory: &WatchedFactory,
         position: Option<Position>,
     ) -> Result<Self, ConnectorError> {
         static COUNT: AtomicU32 = AtomicU32::new(0);
@@ -78,7 +124,11 @@ impl Reader {
             generation: 1,
         };
         let source = factory.open(position.clone(), cx).await?;
-        Ok(Self { source, position })
+        Ok(Self {
+            source,
+            position,
+            _canary: Arc::clone(&factory.canary),
+        })
     }
 
     async fn batch(&mut self, limit: ReadLimit) -> Result<Vec<Message>, ConnectorError> {

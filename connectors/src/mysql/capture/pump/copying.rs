@@ -12,7 +12,7 @@ use crate::mysql::{
         copier::{Copier, Ready},
         decoder::Decoder,
         outlet::Outlet,
-        piece::{At, Copied, is_held_up},
+        piece::{At, Copied},
         position::{MysqlAgain, MysqlAhead, MysqlCopied, MysqlPlace, later},
         replica, rest,
         scope::Scope,
@@ -24,8 +24,8 @@ use crate::mysql::{
 
 /// Of so many copied rows one carries its position.
 const MARK_EVERY: usize = 100;
-/// How often a moment is looked for at which no transaction is prepared, and how long in between.
-const LOOKS: u32 = 400;
+/// How long a moment is looked for at which tables can be copied exactly, and the pause between two looks.
+const LOOK_FOR: Duration = Duration::from_secs(20);
 const PAUSE: Duration = Duration::from_millis(50);
 /// The same while the log is followed, which must not wait for it.
 const POSTPONED: Duration = Duration::from_secs(1);
@@ -49,11 +49,20 @@ impl Pump {
             .filter_map(|found| Copied::of(found).err().map(|found| *found))
             .collect();
         if !keyless.is_empty() {
-            let (mut session, at) = self.look(&keyless).await?;
-            let mut other = Session::connect(&self.address).await?;
+            keyless.iter().try_for_each(whole::check_engine)?;
+            let (session, at) = self.look(&keyless).await?;
+            let mut other = self.connect().await?;
             let found = replica::place_at(&mut other, at).await?;
             drop(other);
-            whole::copy(&mut session, &keyless, outlet, &mut self.place).await?;
+            let reader = (&self.config, session);
+            let done = whole::copy(reader, &keyless, outlet, &mut self.place).await?;
+            for table in &keyless[done..] {
+                self.place.take_again(MysqlAgain {
+                    database: table.database.clone(),
+                    table: table.name.clone(),
+                    replaces: true,
+                });
+            }
             self.place = MysqlPlace {
                 server: found.server,
                 file: found.file,
@@ -77,22 +86,23 @@ impl Pump {
 
     /// Looks at tables as they stand at one moment, as soon as there is one at which nothing is hidden.
     async fn look(&self, tables: &[Found]) -> Result<(Session, At), ConnectorError> {
-        for _ in 0..LOOKS {
-            if let Some(found) = whole::look(&self.address, tables).await? {
+        let begun = Instant::now();
+        while begun.elapsed() < LOOK_FOR {
+            if let Some(found) = whole::look(&self.config, tables).await? {
                 return Ok(found);
             }
             sleep(PAUSE).await;
         }
         let message = format!(
-            "tables of `{}` cannot be copied as they stand at one moment while transactions are prepared and not committed; \
-             `XA RECOVER` lists them",
+            "tables of `{}` without a primary key cannot be copied exactly without locking them: XA transactions are prepared \
+             (`XA RECOVER` lists them), or commits to those tables never pause; give them a primary key, or wait for the retry",
             self.address
         );
         Err(ConnectorError::new(ErrorKind::Unavailable, message))
     }
 
     async fn found(&self, scope: &Scope) -> Result<Vec<Found>, ConnectorError> {
-        let mut session = Session::connect(&self.address).await?;
+        let mut session = self.connect().await?;
         Ok(catalog::tables(&mut session, scope, &self.charsets).await?)
     }
 
@@ -103,7 +113,7 @@ impl Pump {
         decoder: &mut Decoder,
     ) -> Result<Copier, ConnectorError> {
         let what = (&self.scope, &self.charsets);
-        let mut copier = Copier::begin(&self.address, what, progress, self.connections).await?;
+        let mut copier = Copier::begin(&self.config, what, progress, self.connections).await?;
         for (database, table) in copier.take_unparted() {
             tracing::info!(
                 database,
@@ -226,11 +236,15 @@ impl Pump {
         if !decoder.place_mut().prepared.is_empty() {
             return Ok(false);
         }
-        let looked = match whole::look(&self.address, found).await {
-            Err(failure) if is_held_up(&failure) => return Ok(false),
-            looked => looked?,
-        };
-        let Some((mut session, at)) = looked else {
+        if let Err(refusal) = found.iter().try_for_each(whole::check_engine) {
+            decoder.warning = Some(refusal.report());
+            return Ok(false);
+        }
+        let Some((session, at)) = whole::look(&self.config, found).await? else {
+            tracing::info!(
+                table = again.table,
+                "the table has no primary key and cannot be copied exactly at the moment; it is tried again"
+            );
             return Ok(false);
         };
         copy.keyless = false;
@@ -242,7 +256,15 @@ impl Pump {
             let message = emptied(again, &copy);
             decoder.outlet.push_at(message, base.clone(), true);
         }
-        whole::copy(&mut session, found, &mut decoder.outlet, &mut base).await?;
+        let reader = (&self.config, session);
+        if whole::copy(reader, found, &mut decoder.outlet, &mut base).await? < found.len() {
+            // Some of its rows were given out.
+            decoder.place_mut().take_again(MysqlAgain {
+                replaces: true,
+                ..again.clone()
+            });
+            return Ok(false);
+        }
         decoder.place_mut().again.remove(0);
         decoder.pass_over(MysqlAhead {
             database: again.database.clone(),

@@ -1,7 +1,7 @@
 //! What the account may do, and the statements that give it what it lacks.
 
-use super::{Failure, Found, Session, named, quoted};
-use crate::mysql::capture::piece::Copied;
+use super::{Failure, Found, Session, quoted};
+use crate::mysql::capture::prepared;
 
 /// Errors of a SELECT that the account may not do, on a table or on a column.
 const DENIED: [u16; 2] = [1142, 1143];
@@ -31,8 +31,7 @@ impl Grant {
                 .split(',')
                 .map(|right| right.trim().to_uppercase())
                 .collect(),
-            // In names of databases, these signs stand for any text where they are not escaped.
-            place: place.replace("\\_", "_").replace("\\%", "%"),
+            place: place.to_owned(),
         })
     }
 }
@@ -51,11 +50,9 @@ impl Account {
         })
     }
 
-    /// Returns whether the account has one of some rights on a database, or on all.
-    fn has(&self, rights: &[&str], database: Option<&str>) -> bool {
-        let database = database.map(|database| format!("{}.*", named(database)));
-        let is_meant =
-            |grant: &&Grant| grant.place == "*.*" || Some(&grant.place) == database.as_ref();
+    /// Returns whether the account has one of some rights on the whole server.
+    fn has(&self, rights: &[&str]) -> bool {
+        let is_meant = |grant: &&Grant| grant.place == "*.*";
         let has = |right: &String| right == "ALL PRIVILEGES" || rights.contains(&&**right);
         let mut grants = self.grants.iter().filter(is_meant);
         self.has_role || grants.any(|grant| grant.rights.iter().any(has))
@@ -78,7 +75,7 @@ impl Account {
             ("REPLICATION SLAVE", "REPLICATION REPLICA"),
             ("REPLICATION CLIENT", "BINLOG MONITOR"),
         ] {
-            if !self.has(&[right, other], None) {
+            if !self.has(&[right, other]) {
                 let text = format!("the account `{}` lacks the right {right}", self.user);
                 fault(text, self.grant(right, "*.*"));
             }
@@ -104,41 +101,13 @@ impl Account {
                 Err(failure) => return Err(failure),
             }
         }
-        if session.is_mariadb() {
-            return Ok(());
-        }
-        // Source: MySQL manual, "Locking Reads": before 8.0.22 they need more than SELECT.
-        let is_old = version(&session.version) < (8, 0, 22);
-        let mut told: Vec<&str> = Vec::new();
-        for table in tables {
-            let is_locked = is_old || Copied::of(table.clone()).is_err();
-            if is_locked
-                && !told.contains(&&*table.database)
-                && !self.has(&["LOCK TABLES"], Some(&table.database))
-            {
-                told.push(&table.database);
-                let text = format!(
-                    "the account `{}` lacks the right LOCK TABLES, by which tables are copied as they stand at one moment",
-                    self.user
-                );
-                fault(
-                    text,
-                    self.grant("LOCK TABLES", &format!("{}.*", named(&table.database))),
-                );
-            }
+        if prepared::list(session).await?.is_none() {
+            let text = format!(
+                "applications use XA transactions, and the account `{}` may not list the prepared ones, which a snapshot waits for",
+                self.user
+            );
+            fault(text, self.grant("XA_RECOVER_ADMIN", "*.*"));
         }
         Ok(())
     }
-}
-
-/// Reads the three numbers of a version.
-fn version(text: &str) -> (u32, u32, u32) {
-    let mut numbers = text.split(|c: char| !c.is_ascii_digit());
-    let mut next = || {
-        numbers
-            .next()
-            .and_then(|number| number.parse().ok())
-            .unwrap_or(0)
-    };
-    (next(), next(), next())
 }

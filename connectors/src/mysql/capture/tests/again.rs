@@ -45,7 +45,7 @@ async fn a_table_that_is_taken_again_replaces_what_was_there() {
          INSERT INTO keyless SELECT seq FROM seq_1_to_300"
     ));
     let factory = factory(server, &name, &json!({"snapshot": "never"}));
-    let mut reader = Reader::open(&*factory, None).await;
+    let mut reader = Reader::open(&factory, None).await;
     let unknown = SourceCommand::snapshot(vec!["shop.orders".into()]);
     let error = reader.source.command(unknown).await.unwrap_err();
     assert_eq!(error.kind(), ErrorKind::Invalid);
@@ -92,7 +92,7 @@ async fn an_order_is_stored_though_the_log_stands_still() {
     );
     // As long as this is prepared, the table cannot be copied.
     server.sql("XA START 'x'; INSERT INTO other VALUES (1); XA END 'x'; XA PREPARE 'x'");
-    let mut reader = Reader::open(&*factory, None).await;
+    let mut reader = Reader::open(&factory, None).await;
     let command = SourceCommand::snapshot(vec!["test.k".into()]);
     reader.source.command(command).await.unwrap();
     assert_eq!(reader.batch(LIMIT).await.unwrap(), []);
@@ -100,7 +100,7 @@ async fn an_order_is_stored_though_the_log_stands_still() {
     let position = reader.position.clone();
     drop(reader);
     server.sql("XA COMMIT 'x'");
-    let mut reader = Reader::open(&*factory, position).await;
+    let mut reader = Reader::open(&factory, position).await;
     let messages = reader.read(2).await;
     assert!(messages[0].table_event().is_some());
     assert_eq!(told(&messages[1]), r#"snapshot - {"v":7}"#);
@@ -115,7 +115,7 @@ async fn a_table_without_a_key_is_taken_again_while_it_changes() {
         "USE {name}; CREATE TABLE k (v int); INSERT INTO k SELECT seq FROM seq_1_to_3000"
     ));
     let factory = factory(server, &name, &json!({"snapshot": "never"}));
-    let mut reader = Reader::open(&*factory, None).await;
+    let mut reader = Reader::open(&factory, None).await;
     let mut rows: BTreeMap<String, i64> = BTreeMap::new();
     let mut take = |messages: &[Message]| {
         for message in messages {
@@ -137,7 +137,7 @@ async fn a_table_without_a_key_is_taken_again_while_it_changes() {
         if round == 2 {
             let position = reader.position.clone();
             reader.close().await;
-            reader = Reader::open(&*factory, position).await;
+            reader = Reader::open(&factory, position).await;
         }
     }
     server.sql(&format!("INSERT INTO {name}.k VALUES (-1)"));
@@ -173,7 +173,7 @@ async fn a_table_that_is_captured_later_is_copied_though_the_first_run_with_it_c
             .collect();
         factory(server, &name, &json!({"tables": tables}))
     };
-    let mut reader = Reader::open(&*with(&["a"]), None).await;
+    let mut reader = Reader::open(&with(&["a"]), None).await;
     assert_eq!(told(&reader.read(1).await[0]), r#"snapshot 1 {"id":1}"#);
     server.sql(&format!("INSERT INTO {name}.a VALUES (2)"));
     read_until(&mut reader, r#"{"id":2}"#).await;
@@ -181,12 +181,12 @@ async fn a_table_that_is_captured_later_is_copied_though_the_first_run_with_it_c
     reader.close().await;
     let all = with(&["a", "b", "c"]);
     // Nothing of this run is stored.
-    drop(Reader::open(&*all, position.clone()).await);
-    let mut reader = Reader::open(&*all, position).await;
+    drop(Reader::open(&all, position.clone()).await);
+    let mut reader = Reader::open(&all, position).await;
     let first = reader.read(1500).await;
     let position = reader.position.clone();
     reader.close().await;
-    let mut reader = Reader::open(&*all, position).await;
+    let mut reader = Reader::open(&all, position).await;
     let rest = reader.read(1502).await;
     let rows: HashSet<_> = first.iter().chain(&rest).map(told).collect();
     assert_eq!(rows.len(), 3002);
@@ -198,7 +198,7 @@ async fn a_table_that_is_captured_later_is_copied_though_the_first_run_with_it_c
     let position = reader.position.clone();
     reader.close().await;
     // What is known is not copied again, and what is no longer captured stays away.
-    let mut reader = Reader::open(&*with(&["a", "b"]), position).await;
+    let mut reader = Reader::open(&with(&["a", "b"]), position).await;
     server.sql(&format!(
         "INSERT INTO {name}.c VALUES (9); INSERT INTO {name}.b VALUES (0)"
     ));
@@ -220,7 +220,7 @@ async fn a_table_that_is_captured_since_the_middle_of_a_transaction_has_all_of_i
             .collect();
         factory(server, &name, &json!({"tables": tables}))
     };
-    let mut reader = Reader::open(&*with(&["a"]), None).await;
+    let mut reader = Reader::open(&with(&["a"]), None).await;
     reader.read(1).await;
     server.sql(&format!(
         "USE {name}; BEGIN; INSERT INTO b VALUES (7), (8); INSERT INTO a VALUES (1), (2), (3); COMMIT"
@@ -229,7 +229,7 @@ async fn a_table_that_is_captured_since_the_middle_of_a_transaction_has_all_of_i
     let position = reader.position.clone();
     assert_eq!((place(&reader).events, place(&reader).rows), (1, 2));
     reader.close().await;
-    let mut reader = Reader::open(&*with(&["a", "b"]), position).await;
+    let mut reader = Reader::open(&with(&["a", "b"]), position).await;
     let rows: Vec<_> = reader.read(3).await.iter().map(told).collect();
     let wanted = [
         r#"create 3 {"id":3}"#,
@@ -260,7 +260,7 @@ async fn tables_that_are_dropped_or_renamed_are_told_of() {
         "USE {name}; CREATE TABLE noise (v int); CREATE TABLE t (id int PRIMARY KEY); CREATE TABLE u (id int PRIMARY KEY); \
          CREATE TABLE {other}.old (id int PRIMARY KEY); INSERT INTO {other}.old VALUES (5), (6)"
     ));
-    let mut reader = Reader::open(&*factory(server, &name, &json!({})), None).await;
+    let mut reader = Reader::open(&factory(server, &name, &json!({})), None).await;
     server.sql(&format!("INSERT INTO {name}.t VALUES (1)"));
     read_until(&mut reader, r#"{"id":1}"#).await;
     server.sql(&format!("USE {name}; DROP TABLE u"));
@@ -293,7 +293,7 @@ async fn a_table_that_is_made_in_the_place_of_another_one_loses_its_rows() {
     server.sql(&format!(
         "USE {name}; CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (1), (2); CREATE TABLE u (id int)"
     ));
-    let mut reader = Reader::open(&*factory(server, &name, &json!({})), None).await;
+    let mut reader = Reader::open(&factory(server, &name, &json!({})), None).await;
     reader.read(2).await;
     server.sql(&format!(
         "USE {name}; CREATE OR REPLACE TABLE t (id int PRIMARY KEY, v int); INSERT INTO t VALUES (3, 4); \
@@ -316,7 +316,7 @@ async fn tables_are_the_same_however_a_statement_spells_them_where_the_server_sa
     server.sql(&format!(
         "USE {name}; CREATE TABLE a (id int PRIMARY KEY); INSERT INTO a VALUES (1)"
     ));
-    let mut reader = Reader::open(&*factory(&server, &name, &json!({})), None).await;
+    let mut reader = Reader::open(&factory(&server, &name, &json!({})), None).await;
     reader.read(1).await;
     server.sql(&format!("USE {name}; RENAME TABLE A TO Orders"));
     let copied = read_until(&mut reader, r#"{"id":1}"#).await;
@@ -345,13 +345,13 @@ async fn a_copy_begins_anew_where_its_key_has_changed_meanwhile() {
         "DROP PRIMARY KEY, ADD PRIMARY KEY (other)",
         "RENAME COLUMN other TO id2, RENAME COLUMN id TO other",
     ] {
-        let mut reader = Reader::open(&*factory, None).await;
+        let mut reader = Reader::open(&factory, None).await;
         let first = reader.read(1501).await;
         assert_eq!(first[0].table, "a");
         let position = reader.position.clone();
         reader.close().await;
         server.sql(&format!("ALTER TABLE {name}.t {change}"));
-        let mut reader = Reader::open(&*factory, position).await;
+        let mut reader = Reader::open(&factory, position).await;
         let rest = reader.read(3000).await;
         let keys: HashSet<_> = rest.iter().map(|message| message.key.clone()).collect();
         assert_eq!(keys.len(), 3000, "{change}");
@@ -373,14 +373,14 @@ async fn tables_that_lose_their_key_before_they_are_whole_lack_no_row() {
          CREATE TABLE z (id int PRIMARY KEY); INSERT INTO z VALUES (1), (2)"
     ));
     let factory = factory(server, &name, &json!({}));
-    let mut reader = Reader::open(&*factory, None).await;
+    let mut reader = Reader::open(&factory, None).await;
     assert_eq!(reader.read(1502).await[1501].table, "t");
     let position = reader.position.clone();
     reader.close().await;
     server.sql(&format!(
         "USE {name}; ALTER TABLE t DROP PRIMARY KEY; ALTER TABLE z DROP PRIMARY KEY; ALTER TABLE k ADD PRIMARY KEY (v)"
     ));
-    let mut reader = Reader::open(&*factory, position).await;
+    let mut reader = Reader::open(&factory, position).await;
     let messages = read_copy(&mut reader).await;
     for (table, rows) in [("a", 0), ("k", 0), ("t", 3000), ("z", 2)] {
         let mut found = messages.iter().filter(|message| message.table == table);

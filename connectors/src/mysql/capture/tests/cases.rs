@@ -18,7 +18,7 @@ async fn changes_are_told_in_order_and_transactions_end_with_a_position() {
          BEGIN; UPDATE t SET v = 'b' WHERE id = 1; UPDATE t SET id = 3 WHERE id = 2; DELETE FROM t WHERE id = 1; COMMIT"
     ));
     let factory = factory(server, &name, &json!({"snapshot": "log"}));
-    let mut reader = Reader::open(&*factory, None).await;
+    let mut reader = Reader::open(&factory, None).await;
     let messages = reader.read(6).await;
     let all: Vec<_> = messages.iter().map(told).collect();
     assert_eq!(
@@ -64,7 +64,7 @@ async fn a_truncate_is_an_event_of_its_table_and_other_tables_are_left_out() {
          SET STATEMENT max_statement_time=60 FOR TRUNCATE TABLE `t`; INSERT INTO t VALUES (2)"
     ));
     let tables = json!({"snapshot": "log", "tables": [format!("{name}.t")]});
-    let mut reader = Reader::open(&*factory(server, &name, &tables), None).await;
+    let mut reader = Reader::open(&factory(server, &name, &tables), None).await;
     let messages = reader.read(3).await;
     let kinds: Vec<_> = messages
         .iter()
@@ -82,7 +82,7 @@ async fn in_pieces(server: &MariaDb, name: &str, count: usize, piece: usize) -> 
     let mut position: Option<Position> = None;
     let mut ids = Vec::new();
     while ids.len() < count {
-        let mut reader = Reader::open(&*factory, position).await;
+        let mut reader = Reader::open(&factory, position).await;
         let limit = ReadLimit {
             messages: piece,
             ..LIMIT
@@ -123,7 +123,7 @@ async fn case_mysql6_a_place_inside_a_transaction_is_its_begin_and_a_number_of_r
         "USE {name}; CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (0); INSERT INTO t VALUES (1), (2), (3)"
     ));
     let factory = factory(server, &name, &json!({"snapshot": "log"}));
-    let mut reader = Reader::open(&*factory, None).await;
+    let mut reader = Reader::open(&factory, None).await;
     reader.read(1).await;
     let first: MysqlPlace = reader.position.as_ref().unwrap().decode().unwrap();
     reader.read(2).await;
@@ -136,7 +136,7 @@ async fn case_mysql6_a_place_inside_a_transaction_is_its_begin_and_a_number_of_r
     let at = |place: &MysqlPlace| (place.file.clone(), place.at);
     assert!(at(&first) <= at(&inside) && at(&inside) < at(&behind));
     let inside = Position::encode(1, &inside);
-    let mut reader = Reader::open(&*factory, Some(inside)).await;
+    let mut reader = Reader::open(&factory, Some(inside)).await;
     assert_eq!(payload(&reader.read(1).await[0]), r#"{"id":3}"#);
     reader.close().await;
 }
@@ -151,8 +151,7 @@ async fn case_mysql7_definitions_change_rows_from_the_next_one_on() {
          INSERT INTO t VALUES (2, 20, 'y'); ALTER TABLE t DROP kind; RENAME TABLE t TO u; \
          INSERT INTO u VALUES (3, 30); DROP TABLE u"
     ));
-    let mut reader =
-        Reader::open(&*factory(server, &name, &json!({"snapshot": "log"})), None).await;
+    let mut reader = Reader::open(&factory(server, &name, &json!({"snapshot": "log"})), None).await;
     let messages = reader.read(3).await;
     let rows: Vec<_> = messages.iter().map(payload).collect();
     assert_eq!(
@@ -175,8 +174,7 @@ async fn case_mysql12_columns_that_a_session_leaves_out_are_not_null() {
         "USE {name}; CREATE TABLE t (id int PRIMARY KEY, a int, b int); INSERT INTO t VALUES (1, 2, 3); \
          SET SESSION binlog_row_image = MINIMAL; UPDATE t SET b = 4; DELETE FROM t"
     ));
-    let mut reader =
-        Reader::open(&*factory(server, &name, &json!({"snapshot": "log"})), None).await;
+    let mut reader = Reader::open(&factory(server, &name, &json!({"snapshot": "log"})), None).await;
     let messages = reader.read(3).await;
     assert_eq!(told(&messages[1]), r#"update 1 {"id":1,"b":4}"#);
     assert_eq!(messages[1].row().unwrap().unchanged(), [1]);
@@ -195,11 +193,8 @@ async fn case_mysql13_packed_events_hold_all_rows() {
         "CREATE TABLE t (id int PRIMARY KEY, v mediumtext); INSERT INTO t VALUES (1, repeat('abc', 100000)); \
          UPDATE t SET v = repeat('d', 300); DELETE FROM t; TRUNCATE /* a comment that is long enough */ t",
     );
-    let mut reader = Reader::open(
-        &*factory(&server, "test", &json!({"snapshot": "log"})),
-        None,
-    )
-    .await;
+    let mut reader =
+        Reader::open(&factory(&server, "test", &json!({"snapshot": "log"})), None).await;
     let messages = reader.read(4).await;
     assert_eq!(
         payload(&messages[0]),
@@ -226,8 +221,7 @@ async fn removed_partitions_are_reported() {
          (PARTITION a VALUES LESS THAN (10), PARTITION b VALUES LESS THAN MAXVALUE); \
          INSERT INTO t VALUES (1); ALTER TABLE t DROP PARTITION a; INSERT INTO t VALUES (11)"
     ));
-    let mut reader =
-        Reader::open(&*factory(server, &name, &json!({"snapshot": "log"})), None).await;
+    let mut reader = Reader::open(&factory(server, &name, &json!({"snapshot": "log"})), None).await;
     reader.read(2).await;
     // The report is made anew once a second, when something happens.
     while reader.source.report().warning.is_none() {
@@ -253,8 +247,7 @@ async fn transactions_of_every_manner_end_with_a_position() {
          BEGIN; INSERT INTO t VALUES (5); SAVEPOINT s; INSERT INTO t VALUES (6); ROLLBACK TO s; COMMIT; \
          BEGIN; INSERT INTO t VALUES (7); INSERT INTO m VALUES (8); ROLLBACK"
     ));
-    let mut reader =
-        Reader::open(&*factory(server, &name, &json!({"snapshot": "log"})), None).await;
+    let mut reader = Reader::open(&factory(server, &name, &json!({"snapshot": "log"})), None).await;
     let messages = reader.read(6).await;
     let rows: Vec<_> = messages.iter().map(payload).collect();
     assert_eq!(
@@ -277,7 +270,7 @@ async fn transactions_of_every_manner_end_with_a_position() {
     reader.close().await;
     server.sql("XA ROLLBACK 'c'");
     let factory = factory(server, &name, &json!({"snapshot": "log"}));
-    let mut reader = Reader::open(&*factory, position).await;
+    let mut reader = Reader::open(&factory, position).await;
     assert!(reader.failure().await.is_gap());
 }
 
@@ -309,11 +302,11 @@ async fn a_cut_transaction_goes_on_behind_the_same_row_with_other_tables() {
         (&["a", "b"], 5, &["c"], &["7", "8", "9"]),
         (&["b", "c"], 5, &["a", "c"], &["8", "9"]),
     ] {
-        let mut reader = Reader::open(&*with(before), None).await;
+        let mut reader = Reader::open(&with(before), None).await;
         reader.read(done).await;
         let position = reader.position.clone();
         reader.close().await;
-        let mut reader = Reader::open(&*with(after), position).await;
+        let mut reader = Reader::open(&with(after), position).await;
         let messages = reader.read(rest.len()).await;
         let key = |message: &hermod_sdk::Message| {
             let key = message.key.as_deref().unwrap_or(b"-");
@@ -333,8 +326,7 @@ async fn a_new_row_without_all_of_its_columns_stops_the_capture() {
         "USE {name}; CREATE TABLE t (id int PRIMARY KEY, v int DEFAULT 5); INSERT INTO t VALUES (1, 1); \
          SET SESSION binlog_row_image = MINIMAL; INSERT INTO t (id) VALUES (2)"
     ));
-    let mut reader =
-        Reader::open(&*factory(server, &name, &json!({"snapshot": "log"})), None).await;
+    let mut reader = Reader::open(&factory(server, &name, &json!({"snapshot": "log"})), None).await;
     assert_eq!(reader.read(1).await.len(), 1);
     let error = reader.failure().await;
     assert!(error.is_gap(), "{}", error.report());
@@ -350,8 +342,7 @@ async fn a_change_that_was_logged_as_a_statement_stops_the_capture() {
         "USE {name}; CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (1); \
          SET SESSION binlog_format = STATEMENT; INSERT INTO t VALUES (2)"
     ));
-    let mut reader =
-        Reader::open(&*factory(server, &name, &json!({"snapshot": "log"})), None).await;
+    let mut reader = Reader::open(&factory(server, &name, &json!({"snapshot": "log"})), None).await;
     assert_eq!(reader.read(1).await.len(), 1);
     let error = reader.failure().await;
     assert!(error.is_gap() && error.kind() == ErrorKind::Corrupt);

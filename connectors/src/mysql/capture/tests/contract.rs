@@ -9,11 +9,13 @@ use hermod_sdk::{
 };
 use serde_json::json;
 
-use super::{MariaDb, Reader, database, factory};
+use super::{MariaDb, Reader, WatchedFactory, database, factory};
 
 struct Table {
     server: MariaDb,
     database: String,
+    /// Keeps the canary running.
+    watched: Option<WatchedFactory>,
 }
 
 #[async_trait]
@@ -24,7 +26,8 @@ impl SourceDriver for Table {
         self.server.sql(&format!(
             "CREATE TABLE {name}.t (id int AUTO_INCREMENT PRIMARY KEY, text text)"
         ));
-        factory(&self.server, name, &json!({"snapshot": "log"}))
+        let watched = factory(&self.server, name, &json!({"snapshot": "log"}));
+        Arc::clone(&self.watched.insert(watched).factory)
     }
 
     async fn produce(&mut self, count: usize) {
@@ -45,6 +48,7 @@ async fn a_capture_keeps_the_contract_of_sources() {
     let mut table = Table {
         server: MariaDb::start_with(&[]),
         database: String::new(),
+        watched: None,
     };
     check_source(&mut table).await;
 }
@@ -54,7 +58,7 @@ async fn a_capture_says_what_it_does_as_soon_as_it_is_open() {
     let server = MariaDb::shared();
     let name = database(server);
     server.sql(&format!("CREATE TABLE {name}.t (id int PRIMARY KEY)"));
-    let reader = Reader::open(&*factory(server, &name, &json!({})), None).await;
+    let reader = Reader::open(&factory(server, &name, &json!({})), None).await;
     // A source whose first report is empty is never asked for another one.
     assert_ne!(reader.source.report().phase, "");
     reader.close().await;

@@ -3,7 +3,7 @@
 use std::{
     collections::BTreeMap,
     sync::{
-        Arc, LazyLock,
+        Arc,
         atomic::{AtomicBool, Ordering},
     },
     time::{Duration, Instant},
@@ -12,10 +12,8 @@ use std::{
 use hermod_sdk::{Message, Operation, ReadLimit};
 use serde_json::{Value, json};
 
-use super::{LIMIT, MariaDb, Reader, database, factory, payload};
-use crate::mysql::{
-    address::{Address, Parts},
-    session::Session,
+use super::{
+    LIMIT, MariaDb, MySql, Reader, Server, application, database, factory, numbers, payload, status,
 };
 
 /// A table as a sink would have it, by key.
@@ -62,26 +60,27 @@ impl Mirror {
 }
 
 /// Changes rows all over a table until told to stop, many at a time. Each change has a higher version than those before.
-fn churn(server: &MariaDb, name: &str, stop: &AtomicBool) {
+fn churn(server: &dyn Server, name: &str, stop: &AtomicBool) {
     let mut round = 0;
     while !stop.load(Ordering::Relaxed) {
         round += 1;
         let new = 100_000 + round * 10;
-        server.sql(&format!(
+        server.run(&format!(
             "USE {name}; UPDATE t SET v = {round} WHERE id % 97 = {round} % 97; \
              BEGIN; DELETE FROM t WHERE id % 89 = {round} % 89; INSERT INTO t VALUES ({new}, {round}, ''), ({new} + 1, {round}, ''); COMMIT; \
              UPDATE IGNORE t SET id = id + 1000000, v = {round} WHERE id % 83 = {round} % 83 AND id < 100000 LIMIT 20; \
-             INSERT IGNORE INTO t SELECT seq * 7, {round}, '' FROM seq_1_to_5000 WHERE seq % 61 = {round} % 61"
+             INSERT IGNORE INTO t SELECT seq * 7, {round}, '' FROM {} WHERE seq % 61 = {round} % 61",
+            numbers(5000)
         ));
     }
 }
 
 /// The same with changes that the log has in part only: the key, and the columns that are new.
-fn churn_in_part(server: &MariaDb, name: &str, stop: &AtomicBool) {
+fn churn_in_part(server: &dyn Server, name: &str, stop: &AtomicBool) {
     let mut round = 0;
     while !stop.load(Ordering::Relaxed) {
         round += 1;
-        server.sql(&format!(
+        server.run(&format!(
             "USE {name}; SET SESSION binlog_row_image = MINIMAL; \
              UPDATE t SET v = {round} WHERE id % 67 = {round} % 67; \
              UPDATE t SET pad = {round} WHERE id % 89 = {round} % 89; \
@@ -90,8 +89,8 @@ fn churn_in_part(server: &MariaDb, name: &str, stop: &AtomicBool) {
     }
 }
 
-fn contents(server: &MariaDb, name: &str) -> BTreeMap<String, Value> {
-    let rows = server.sql(&format!(
+fn contents(server: &dyn Server, name: &str) -> BTreeMap<String, Value> {
+    let rows = server.run(&format!(
         "SELECT id, concat('{{\"id\":', id, ',\"v\":', v, ',\"pad\":\"', pad, '\"}}') FROM {name}.t"
     ));
     let rows = rows.lines().filter_map(|row| row.split_once('\t'));
@@ -101,20 +100,21 @@ fn contents(server: &MariaDb, name: &str) -> BTreeMap<String, Value> {
 
 /// Copies a table under fire, with an interruption every so many messages, and compares it in the end.
 async fn copy(
-    server: &'static MariaDb,
+    server: &'static dyn Server,
     every: Option<usize>,
-    churn: fn(&MariaDb, &str, &AtomicBool),
+    churn: fn(&dyn Server, &str, &AtomicBool),
 ) -> Mirror {
     let name = database(server);
-    server.sql(&format!(
+    server.run(&format!(
         "USE {name}; CREATE TABLE t (id int PRIMARY KEY, v int NOT NULL, pad varchar(200) NOT NULL); \
-         INSERT INTO t SELECT seq, 0, repeat('x', 150) FROM seq_1_to_60000; ANALYZE TABLE t"
+         INSERT INTO t SELECT seq, 0, repeat('x', 150) FROM {}; ANALYZE TABLE t",
+        numbers(60_000)
     ));
     let stop = Arc::new(AtomicBool::new(false));
     let (theirs, database) = (Arc::clone(&stop), name.clone());
     let writer = tokio::task::spawn_blocking(move || churn(server, &database, &theirs));
     let factory = factory(server, &name, &json!({"snapshot_connections": 3}));
-    let mut reader = Reader::open(&*factory, None).await;
+    let mut reader = Reader::open(&factory, None).await;
     let (mut mirror, mut count) = (Mirror::default(), 0);
     let limit = ReadLimit {
         messages: every.unwrap_or(1000),
@@ -137,12 +137,12 @@ async fn copy(
             count = 1;
             let position = reader.position.clone();
             reader.close().await;
-            reader = Reader::open(&*factory, position).await;
+            reader = Reader::open(&factory, position).await;
         }
     }
     stop.store(true, Ordering::Relaxed);
     writer.await.unwrap();
-    server.sql(&format!("INSERT INTO {name}.t VALUES (0, 0, 'the last')"));
+    server.run(&format!("INSERT INTO {name}.t VALUES (0, 0, 'the last')"));
     while !mirror.rows.contains_key("0") {
         let messages = reader.batch(limit).await.unwrap();
         for message in &messages {
@@ -184,33 +184,28 @@ async fn columns_that_changes_leave_out_come_with_the_copy() {
     assert_eq!(mirror.astonishing, Vec::<String>::new());
 }
 
-/// A server that says it is MySQL, and is spoken to like one: without ids of transactions, and with locks instead of exact
-/// snapshots.
-static LIKE_MYSQL: LazyLock<MariaDb> =
-    LazyLock::new(|| MariaDb::start_with(&[("version", "8.0.36")]));
-
 #[tokio::test(flavor = "multi_thread")]
-async fn a_copy_from_a_server_without_exact_snapshots_has_every_row_in_its_order() {
-    let mirror = copy(&LIKE_MYSQL, None, churn).await;
+async fn a_copy_from_mysql_has_every_row_in_its_order() {
+    let mirror = copy(MySql::shared(), Some(997), churn).await;
     assert_eq!(mirror.astonishing, Vec::<String>::new());
 }
 
 #[tokio::test]
 async fn tables_without_a_key_are_copied_as_they_stood_at_one_moment() {
-    for server in [MariaDb::shared(), &LIKE_MYSQL] {
-        keyless(server).await;
-    }
+    keyless(MariaDb::shared()).await;
+    keyless(MySql::shared()).await;
 }
 
-async fn keyless(server: &MariaDb) {
+async fn keyless(server: &dyn Server) {
     let name = database(server);
-    server.sql(&format!(
+    server.run(&format!(
         "USE {name}; CREATE TABLE a (v int); CREATE TABLE b (id int PRIMARY KEY); \
-         INSERT INTO a SELECT seq FROM seq_1_to_1000; INSERT INTO b VALUES (1)"
+         INSERT INTO a SELECT seq FROM {}; INSERT INTO b VALUES (1)",
+        numbers(1000)
     ));
-    let mut reader = Reader::open(&*factory(server, &name, &json!({})), None).await;
+    let mut reader = Reader::open(&factory(server, &name, &json!({})), None).await;
     let messages = reader.read(1001).await;
-    server.sql(&format!("INSERT INTO {name}.a VALUES (1001)"));
+    server.run(&format!("INSERT INTO {name}.a VALUES (1001)"));
     let last = reader.read(1).await;
     assert_eq!(payload(&last[0]), r#"{"v":1001}"#);
     assert_eq!(last[0].operation, Operation::Create);
@@ -232,15 +227,15 @@ async fn a_table_that_waits_for_its_copy_is_copied_as_it_has_become() {
         ("DROP PRIMARY KEY", r#"{"id":1}"#),
     ] {
         let name = database(server);
-        server.sql(&format!(
+        server.run(&format!(
             "USE {name}; CREATE TABLE a (id int PRIMARY KEY, pad varchar(200)); \
              INSERT INTO a SELECT seq, repeat('x', 150) FROM seq_1_to_100000; ANALYZE TABLE a; \
              CREATE TABLE b (id int PRIMARY KEY); INSERT INTO b VALUES (1)"
         ));
-        let mut reader = Reader::open(&*factory(server, &name, &json!({})), None).await;
+        let mut reader = Reader::open(&factory(server, &name, &json!({})), None).await;
         // The first table is more than what may wait for the reader.
         reader.read(1).await;
-        server.sql(&format!("ALTER TABLE {name}.b {change}"));
+        server.run(&format!("ALTER TABLE {name}.b {change}"));
         let copied = loop {
             let messages = reader.batch(LIMIT).await.unwrap();
             let is_copied = |it: &Message| it.table == "b" && it.table_event().is_none();
@@ -254,70 +249,18 @@ async fn a_table_that_waits_for_its_copy_is_copied_as_it_has_become() {
     }
 }
 
-/// Opens a session of somebody else, who holds locks.
-async fn another(server: &MariaDb) -> Session {
-    let parts = Parts {
-        url: Some(server.url()),
-        ..Parts::default()
-    };
-    let address = Address::of(parts, Duration::from_secs(10)).unwrap();
-    Session::connect(&address).await.unwrap()
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn a_lock_that_is_not_given_keeps_nobody_waiting() {
-    let server = &*LIKE_MYSQL;
-    let name = database(server);
-    server.sql(&format!("USE {name}; CREATE TABLE t (v int)"));
-    let mut writer = another(server).await;
-    writer.run("START TRANSACTION").await.unwrap();
-    let insert = format!("INSERT INTO {name}.t VALUES (1)");
-    writer.run(&insert).await.unwrap();
-    let more = json!({"connect_timeout_ms": 6000});
-    let mut reader = Reader::open(&*factory(server, &name, &more), None).await;
-    let error = reader.failure().await;
-    assert!(error.report().contains("1205"), "{}", error.report());
-    server.sql(&format!(
-        "SET lock_wait_timeout = 1; INSERT INTO {name}.t VALUES (2)"
-    ));
-    reader.close().await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn rows_that_others_lock_are_read_again() {
-    let settings = [("version", "8.0.36"), ("innodb-lock-wait-timeout", "1")];
-    let server = MariaDb::start_with(&settings);
-    server.sql("CREATE TABLE t (id int PRIMARY KEY, v int); INSERT INTO t VALUES (1, 0)");
-    let mut writer = another(&server).await;
-    writer.run("START TRANSACTION").await.unwrap();
-    writer.run("UPDATE t SET v = 7").await.unwrap();
-    let mut reader = Reader::open(&*factory(&server, "test", &json!({})), None).await;
-    let waits = |count: u32| {
-        let row = server.sql("SHOW GLOBAL STATUS LIKE 'Innodb_row_lock_waits'");
-        row.split('\t').next_back().unwrap().parse::<u32>().unwrap() >= count
-    };
-    // The first wait has ended with an error when the second one begins.
-    let deadline = Instant::now() + Duration::from_mins(1);
-    while !waits(2) {
-        assert!(Instant::now() < deadline, "the rows are not read again");
-    }
-    writer.run("COMMIT").await.unwrap();
-    assert_eq!(payload(&reader.read(1).await[0]), r#"{"id":1,"v":7}"#);
-    reader.close().await;
-}
-
 #[tokio::test(flavor = "multi_thread")]
 async fn a_table_that_is_locked_as_a_whole_is_copied_later() {
     let server = MariaDb::start_with(&[]);
-    server.sql("CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (1); CREATE TABLE a (id int PRIMARY KEY)");
-    let mut locker = another(&server).await;
+    server.run("CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (1); CREATE TABLE a (id int PRIMARY KEY)");
+    let mut locker = application(&server).await;
     locker.run("LOCK TABLES t WRITE").await.unwrap();
     let more = json!({"connect_timeout_ms": 4000});
-    let mut reader = Reader::open(&*factory(&server, "test", &more), None).await;
+    let mut reader = Reader::open(&factory(&server, "test", &more), None).await;
     let is_waiting = || {
         let sql = "SELECT count(*) FROM information_schema.PROCESSLIST \
                    WHERE STATE = 'Waiting for table metadata lock' AND INFO LIKE 'SELECT%'";
-        server.sql(sql) != "0"
+        server.run(sql) != "0"
     };
     let deadline = Instant::now() + Duration::from_mins(1);
     for wanted in [true, false] {
@@ -334,7 +277,7 @@ async fn a_table_that_is_locked_as_a_whole_is_copied_later() {
 async fn composite_keys_of_any_type_part_a_table() {
     let server = MariaDb::shared();
     let name = database(server);
-    server.sql(&format!(
+    server.run(&format!(
         "USE {name}; CREATE TABLE t (a varchar(20), b binary(3), c datetime(3), v varchar(300), PRIMARY KEY (c, a, b)); \
          INSERT IGNORE INTO t SELECT concat('it''s \\\\ ', seq % 7), unhex(lpad(hex(seq % 50), 6, '0')), \
          '2026-01-01' + INTERVAL seq % 90 SECOND, repeat('x', 300) FROM seq_1_to_30000; ANALYZE TABLE t"
@@ -343,7 +286,7 @@ async fn composite_keys_of_any_type_part_a_table() {
         .sql(&format!("SELECT count(*) FROM {name}.t"))
         .parse()
         .unwrap();
-    let mut reader = Reader::open(&*factory(server, &name, &json!({})), None).await;
+    let mut reader = Reader::open(&factory(server, &name, &json!({})), None).await;
     let messages = reader.read(count).await;
     let keys: std::collections::HashSet<_> =
         messages.iter().map(|message| message.key.clone()).collect();
@@ -358,13 +301,13 @@ async fn copied(
     has_begun: impl Fn(&Reader) -> bool,
     count: usize,
 ) -> Vec<String> {
-    server.sql(&format!(
+    server.run(&format!(
         "XA START '{table}'; {change}; XA END '{table}'; XA PREPARE '{table}'"
     ));
     let tables = json!({"tables": [format!("test.{table}")]});
-    let mut reader = Reader::open(&*factory(server, "test", &tables), None).await;
+    let mut reader = Reader::open(&factory(server, "test", &tables), None).await;
     while !has_begun(&reader) {}
-    server.sql(&format!("XA COMMIT '{table}'"));
+    server.run(&format!("XA COMMIT '{table}'"));
     let messages = reader.read(count).await;
     reader.close().await;
     messages.iter().map(payload).collect()
@@ -374,12 +317,8 @@ async fn copied(
 async fn rows_that_are_prepared_before_they_are_copied_are_not_lost() {
     // Nobody else prepares anything there.
     let server = MariaDb::start_with(&[]);
-    server.sql("CREATE TABLE t (id int PRIMARY KEY, v int); INSERT INTO t VALUES (1, 0); CREATE TABLE k (v int)");
-    let waits = |_: &Reader| {
-        let sql = "SELECT count(*) FROM information_schema.PROCESSLIST \
-                   WHERE INFO LIKE '%LOCK IN SHARE MODE' AND ID <> CONNECTION_ID()";
-        server.sql(sql) == "1"
-    };
+    server.run("CREATE TABLE t (id int PRIMARY KEY, v int); INSERT INTO t VALUES (1, 0); CREATE TABLE k (v int)");
+    let waits = |_: &Reader| status(&server, "Com_xa_recover") > 2;
     let change = ("t", "UPDATE t SET v = 7; INSERT INTO t VALUES (2, 8)");
     let rows = copied(&server, change, waits, 2).await;
     assert_eq!(rows, [r#"{"id":1,"v":7}"#, r#"{"id":2,"v":8}"#]);

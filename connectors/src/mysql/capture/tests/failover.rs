@@ -30,7 +30,7 @@ async fn read(
     count: usize,
 ) -> (Vec<String>, Option<Position>) {
     let factory = factory(server, "test", &json!({"snapshot": "log"}));
-    let mut reader = Reader::open(&*factory, position).await;
+    let mut reader = Reader::open(&factory, position).await;
     let messages = reader.read(count).await;
     let position = reader.position.clone();
     reader.close().await;
@@ -68,7 +68,7 @@ async fn a_server_that_lacks_what_was_read_is_a_gap_that_names_it() {
     first.sql("INSERT INTO t VALUES (2); INSERT INTO t VALUES (3)");
     let (_, position) = read(&first, None, 3).await;
     let factory = factory(&second, "test", &json!({}));
-    let mut reader = Reader::open(&*factory, position.clone()).await;
+    let mut reader = Reader::open(&factory, position.clone()).await;
     let error = reader.failure().await;
     assert!(!error.is_gap(), "{}", error.report());
     assert_eq!(error.kind().policy(), Policy::Pause, "it will have them");
@@ -82,7 +82,7 @@ async fn a_server_that_lacks_what_was_read_is_a_gap_that_names_it() {
     drop(first);
     // The other one gives the same numbers to transactions of its own.
     for _ in 0..2 {
-        let error = Reader::open(&*factory, position.clone())
+        let error = Reader::open(&factory, position.clone())
             .await
             .failure()
             .await;

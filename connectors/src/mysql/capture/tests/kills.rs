@@ -14,12 +14,12 @@ use std::{
     time::Duration,
 };
 
-use hermod_sdk::{ConnectorError, Policy, Position, ReadLimit, SourceCommand, SourceFactory};
+use hermod_sdk::{ConnectorError, Policy, Position, ReadLimit, SourceCommand};
 use hermod_testkit::{Dice, sweep_seeds};
 use serde_json::json;
 use tokio::task::JoinSet;
 
-use super::{LIMIT, MariaDb, Reader, database, factory};
+use super::{LIMIT, MariaDb, Reader, WatchedFactory, database, factory};
 use crate::mysql::capture::position::MysqlPlace;
 use mirror::Mirror;
 use writer::Writer;
@@ -66,7 +66,7 @@ fn phase(place: &MysqlPlace) -> &'static str {
 }
 
 impl Sweep {
-    fn factory(&self, server: &MariaDb, tables: &[&str]) -> Arc<dyn SourceFactory> {
+    fn factory(&self, server: &MariaDb, tables: &[&str]) -> WatchedFactory {
         let tables: Vec<_> = tables
             .iter()
             .map(|table| format!("{}.{table}", self.name))
@@ -92,7 +92,7 @@ impl Sweep {
     }
 
     /// Opens as the engine does it: again and again.
-    async fn open(&mut self, factory: &dyn SourceFactory) -> Reader {
+    async fn open(&mut self, factory: &WatchedFactory) -> Reader {
         let deadline = tokio::time::Instant::now() + PATIENCE;
         loop {
             match Reader::try_open(factory, self.stored.clone()).await {
@@ -130,7 +130,7 @@ impl Sweep {
     /// Reads for a while, and is interrupted.
     async fn round(&mut self, server: &mut MariaDb, tables: &[&str]) {
         let factory = self.factory(server, tables);
-        let mut reader = self.open(&*factory).await;
+        let mut reader = self.open(&factory).await;
         let end = match self.dice.roll(8) {
             0..=3 => End::Crash,
             4 => End::Close,
@@ -180,7 +180,7 @@ impl Sweep {
     /// Reads what is left once the writers have stopped, and compares.
     async fn finish(&mut self, server: &MariaDb, tables: &[&str], stops: impl Future<Output = ()>) {
         let factory = self.factory(server, tables);
-        let mut reader = self.open(&*factory).await;
+        let mut reader = self.open(&factory).await;
         // Rows without a key come twice after an interruption, until the table is taken again.
         let command = SourceCommand::snapshot(vec![format!("{}.k", self.name).into()]);
         reader.source.command(command).await.unwrap();

@@ -43,21 +43,20 @@ async fn all_that_is_missing_is_said_at_once_with_what_mends_it() {
 async fn a_server_whose_log_lacks_columns_is_refused_before_the_start() {
     let server = MariaDb::start_with(&[("binlog-row-image", "NOBLOB")]);
     let factory = factory(&server, "test", &json!({}));
-    let error = Reader::try_open(&*factory, None).await.err().unwrap();
+    let error = Reader::try_open(&factory, None).await.err().unwrap();
     assert_eq!(error.mend(), Some("SET GLOBAL binlog_row_image = 'FULL'"));
     assert_eq!(error.kind().policy(), Policy::Pause);
     server.sql(error.mend().unwrap());
-    Reader::open(&*factory, None).await.close().await;
+    Reader::open(&factory, None).await.close().await;
 }
 
 #[tokio::test]
 async fn each_right_that_is_missing_has_its_grant() {
-    // It says that it is MySQL, which locks tables to copy them.
-    let server = MariaDb::start_with(&[("version", "8.0.36")]);
+    let server = MariaDb::start_with(&[]);
     server.sql(
         "CREATE DATABASE a_b; CREATE TABLE a_b.t (id int PRIMARY KEY); CREATE TABLE a_b.keyless (id int); \
          CREATE TABLE a_b.closed (id int PRIMARY KEY, v int); CREATE TABLE test.keyless (id int); CREATE USER 'weak'@'%'; \
-         GRANT LOCK TABLES, SELECT ON test.* TO 'weak'@'%'; GRANT SELECT ON a_b.t TO 'weak'@'%'; \
+         GRANT SELECT ON test.* TO 'weak'@'%'; GRANT SELECT ON a_b.t TO 'weak'@'%'; \
          GRANT SELECT ON a_b.keyless TO 'weak'@'%'; GRANT SELECT (id), INSERT ON a_b.closed TO 'weak'@'%'; \
          GRANT REPLICATION SLAVE ADMIN ON *.* TO 'weak'@'%'",
     );
@@ -74,7 +73,6 @@ async fn each_right_that_is_missing_has_its_grant() {
         "GRANT REPLICATION SLAVE ON *.* TO 'weak'@'%'",
         "GRANT REPLICATION CLIENT ON *.* TO 'weak'@'%'",
         "GRANT SELECT ON `a_b`.`closed` TO 'weak'@'%'",
-        "GRANT LOCK TABLES ON `a_b`.* TO 'weak'@'%'",
     ];
     assert_eq!(mends().await, wanted);
     for mend in wanted {
@@ -82,7 +80,7 @@ async fn each_right_that_is_missing_has_its_grant() {
     }
     assert_eq!(mends().await, [""; 0]);
     server.sql("INSERT INTO a_b.keyless VALUES (1)");
-    let mut reader = Reader::open(&*factory, None).await;
+    let mut reader = Reader::open(&factory, None).await;
     assert_eq!(payload(&reader.read(1).await[0]), r#"{"id":1}"#);
     reader.close().await;
 }
@@ -110,7 +108,7 @@ async fn each_table_that_the_account_does_not_see_is_named() {
     assert_eq!(mends, wanted);
     assert!(findings[0].text.contains("`shop`.`closed`"), "{findings:?}");
     // Whoever starts it all the same is told as well.
-    let reader = Reader::open(&*factory, None).await;
+    let reader = Reader::open(&factory, None).await;
     let warning = loop {
         if let Some(warning) = reader.source.report().warning {
             break warning;
@@ -158,7 +156,7 @@ async fn case_mysql4_a_removed_log_is_a_gap_that_names_what_is_missing() {
     let server = MariaDb::start_with(&[]);
     server.sql("CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (1)");
     let factory = factory(&server, "test", &json!({"snapshot": "log"}));
-    let mut reader = Reader::open(&*factory, None).await;
+    let mut reader = Reader::open(&factory, None).await;
     reader.read(1).await;
     let position = reader.position.clone();
     reader.close().await;
@@ -167,7 +165,7 @@ async fn case_mysql4_a_removed_log_is_a_gap_that_names_what_is_missing() {
     while !server.sql("SHOW BINARY LOGS").starts_with("binlog.000003") {
         server.sql("PURGE BINARY LOGS TO 'binlog.000003'; INSERT INTO t SELECT max(id) + 1 FROM t");
     }
-    let error = Reader::open(&*factory, position).await.failure().await;
+    let error = Reader::open(&factory, position).await.failure().await;
     assert!(
         error.is_gap() && error.kind() == ErrorKind::Corrupt,
         "{}",
@@ -185,7 +183,7 @@ async fn a_log_that_began_anew_is_a_gap_although_its_files_have_the_same_names()
     let server = MariaDb::start_with(&[]);
     server.sql("CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (1)");
     let factory = factory(&server, "test", &json!({"snapshot": "log"}));
-    let mut reader = Reader::open(&*factory, None).await;
+    let mut reader = Reader::open(&factory, None).await;
     reader.read(1).await;
     let position = reader.position.clone();
     reader.close().await;
@@ -194,6 +192,6 @@ async fn a_log_that_began_anew_is_a_gap_although_its_files_have_the_same_names()
     while server.sql("SELECT UNIX_TIMESTAMP()") == begun {}
     server.sql("RESET MASTER; CREATE TABLE u (id int PRIMARY KEY)");
     server.sql(&"INSERT INTO t SELECT max(id) + 1 FROM t; ".repeat(9));
-    let error = Reader::open(&*factory, position).await.failure().await;
+    let error = Reader::open(&factory, position).await.failure().await;
     assert!(error.is_gap(), "{}", error.report());
 }

@@ -153,7 +153,7 @@ async fn both(server: &MariaDb, name: &str, count: usize) -> [Vec<Message>; 2] {
     let mut all = Vec::new();
     for snapshot in ["log", "initial"] {
         let factory = factory(server, name, &json!({"snapshot": snapshot}));
-        let mut reader = Reader::open(&*factory, None).await;
+        let mut reader = Reader::open(&factory, None).await;
         all.push(reader.read(count).await);
         reader.close().await;
     }
@@ -162,7 +162,7 @@ async fn both(server: &MariaDb, name: &str, count: usize) -> [Vec<Message>; 2] {
 
 #[tokio::test]
 async fn every_type_reads_the_same_from_the_log_and_from_a_copy() {
-    let server = MariaDb::shared();
+    let server = MariaDb::lenient();
     let name = database(server);
     let columns = VALUES.iter().enumerate();
     let columns: Vec<_> = columns
@@ -208,7 +208,7 @@ async fn every_type_reads_the_same_from_the_log_and_from_a_copy() {
 
 #[tokio::test]
 async fn a_key_is_text_or_a_list_and_names_may_be_anything() {
-    let server = MariaDb::shared();
+    let server = MariaDb::lenient();
     let name = database(server);
     server.sql(&format!(
         "CREATE TABLE {name}.a (`a\"b` varchar(9) PRIMARY KEY, `ä` int as (1) virtual); \
@@ -235,7 +235,7 @@ async fn a_key_is_text_or_a_list_and_names_may_be_anything() {
 
 #[tokio::test]
 async fn case_mysql1_zero_dates_are_values_and_not_null() {
-    let server = MariaDb::shared();
+    let server = MariaDb::lenient();
     let name = database(server);
     server.sql(&format!(
         "CREATE TABLE {name}.t (id int PRIMARY KEY, d date NOT NULL); INSERT INTO {name}.t (id) VALUES (1)"
@@ -249,7 +249,7 @@ async fn case_mysql1_zero_dates_are_values_and_not_null() {
 
 #[tokio::test]
 async fn case_mysql2_unsigned_numbers_keep_their_highest_bit_in_keys_too() {
-    let server = MariaDb::shared();
+    let server = MariaDb::lenient();
     let name = database(server);
     server.sql(&format!(
         "CREATE TABLE {name}.t (id bigint unsigned PRIMARY KEY); INSERT INTO {name}.t VALUES (18446744073709551615)"
@@ -265,7 +265,7 @@ async fn case_mysql2_unsigned_numbers_keep_their_highest_bit_in_keys_too() {
 
 #[tokio::test]
 async fn case_mysql3_instants_are_in_utc_whatever_the_servers_zone() {
-    let server = MariaDb::shared();
+    let server = MariaDb::lenient();
     let name = database(server);
     assert_eq!(server.sql("SELECT @@GLOBAL.time_zone"), "+08:00");
     server.sql(&format!(
