@@ -163,21 +163,42 @@ fn test(
         }
     };
     let works = answer.body["ok"] == true;
-    ours.print(&answer.body, |probe| {
-        let step = cell(&probe["step"]);
-        if works {
-            output::line(format!(
-                "the {kind} works: {step} ({} ms)",
-                probe["took_ms"]
-            ));
-        } else {
-            output::line(format!(
-                "the {kind} does not work: {step}: {}",
-                cell(&probe["message"])
-            ));
-        }
-    });
+    ours.print(&answer.body, |probe| print_test(kind, probe));
     Ok(if works { Exit::Done } else { Exit::Failed })
+}
+
+/// Prints the result of a connection test, and each of its findings with the fix.
+fn print_test(kind: &str, probe: &Value) {
+    let (step, message) = (cell(&probe["step"]), probe["message"].as_str());
+    let findings = probe["findings"].as_array().map_or(&[][..], Vec::as_slice);
+    // Where there are findings, the message only repeats them.
+    let message = message.filter(|_| findings.is_empty());
+    if probe["ok"] == true {
+        let took_ms = &probe["took_ms"];
+        output::line(format!("the {kind} works: {step} ({took_ms} ms)"));
+        if let Some(message) = message {
+            output::line(format!("warning: {message}"));
+        }
+    } else {
+        let reason = message.map(|text| format!(": {text}")).unwrap_or_default();
+        output::line(format!("the {kind} does not work: {step}{reason}"));
+    }
+    for finding in findings {
+        let level = match finding["weight"].as_str() {
+            Some("fault") => "error",
+            other => other.unwrap_or("warning"),
+        };
+        output::line(format!("{level}: {}", whole(&finding["text"])));
+        if finding["mend"].is_string() {
+            output::line(format!("  fix: {}", whole(&finding["mend"])));
+        }
+    }
+}
+
+/// Returns text without the control characters that a table's name could smuggle into a terminal.
+fn whole(text: &Value) -> String {
+    let text = text.as_str().unwrap_or_default();
+    text.replace(char::is_control, " ")
 }
 
 fn print_list(answer: &Value) {

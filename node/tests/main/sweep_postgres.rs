@@ -255,6 +255,7 @@ fn sweep(server: &mut Postgres, seed: u64, rounds: u64) {
         server.address(name)
     });
     sql(&source, TABLES).unwrap();
+    let canary = server.canary(&here, "public");
     let directory = tempfile::tempdir().unwrap();
     let mut platform = Platform::start(directory.path(), &[]);
     platform.run(&bundle(&source, &target));
@@ -292,6 +293,7 @@ fn sweep(server: &mut Postgres, seed: u64, rounds: u64) {
         }
         thread::sleep(Duration::from_millis(200));
     }
+    drop(canary);
     platform.node.kill();
     server.remove(&there);
     server.remove(&here);
@@ -302,11 +304,7 @@ fn whatever_is_killed_the_copy_is_what_the_source_is() {
     let number = |name: &str| std::env::var(name).ok()?.parse::<u64>().ok();
     let runs = number("HERMOD_SWEEP_RUNS");
     let first = number("HERMOD_SWEEP_FIRST").unwrap_or(1);
-    let mut server = Postgres::start_with(&[
-        ("wal_level", "logical"),
-        ("fsync", "off"),
-        ("max_connections", "200"),
-    ]);
+    let mut server = Postgres::start_with(&[("wal_level", "logical")]);
     for seed in first..first + runs.unwrap_or(1) {
         let begun = Instant::now();
         sweep(&mut server, seed, if runs.is_some() { 12 } else { 2 });

@@ -1,6 +1,6 @@
 //! A workflow that captures changes, and what it leaves on the server.
 
-use hermod_testkit::Postgres;
+use hermod_testkit::{Canary, Postgres};
 use serde_json::{Value, json};
 
 use super::Platform;
@@ -44,14 +44,15 @@ fn orders(server: &Postgres) -> Value {
     })
 }
 
-/// Starts a server with one order in it.
-fn shop() -> Postgres {
+/// Starts a server with one order in it, and a canary.
+fn shop() -> (Postgres, Canary) {
     let server = Postgres::start_with(&[("wal_level", "logical")]);
     server.psql(
         "CREATE TABLE orders (id int PRIMARY KEY, name text); INSERT INTO orders VALUES (1, 'one')",
     );
     server.psql("CREATE SCHEMA copy");
-    server
+    let canary = server.canary("postgres", "public");
+    (server, canary)
 }
 
 fn wait_for_the_copy(server: &Postgres) {
@@ -68,7 +69,7 @@ const LEFT: &str =
 
 #[test]
 fn what_a_capture_has_made_is_removed_with_it_though_the_server_is_away_then() {
-    let mut server = shop();
+    let (mut server, _canary) = shop();
     let directory = tempfile::tempdir().unwrap();
     let platform = Platform::start(directory.path(), &[]);
     platform.run(&orders(&server));
@@ -87,7 +88,7 @@ fn what_a_capture_has_made_is_removed_with_it_though_the_server_is_away_then() {
 
 #[test]
 fn what_a_capture_without_a_store_has_made_is_removed_when_it_is_asked_for() {
-    let server = shop();
+    let (server, _canary) = shop();
     let directory = directory_with(&orders(&server));
     let mut node = Node::run(directory.path(), "w.json");
     wait_for_the_copy(&server);
