@@ -151,6 +151,9 @@ impl Decoder {
                 match tag {
                     b'd' => self.take(body).await?,
                     b'E' => return Err(refused(&Refusal::read(body)).into()),
+                    b'N' if skips_publication(body) => {
+                        return Err(younger_publication(&Refusal::read(body)).into());
+                    }
                     b'N' | b'S' => {}
                     _ => return Err(ended().into()),
                 }
@@ -421,9 +424,20 @@ fn out_of_order() -> ConnectorError {
 fn refused(refusal: &Refusal) -> ConnectorError {
     // The server reads its log with the catalog of that time, in which a younger publication does not exist.
     if refusal.code == UNDEFINED_OBJECT {
-        return gap(format!(
-            "the publication is younger than the changes that are to be read: {refusal}"
-        ));
+        return younger_publication(refusal);
     }
     super::failure::Failure::Refused(refusal.clone()).into()
+}
+
+/// I6: whether a notice says that changes are skipped because the publication did not exist yet. PostgreSQL 18 only warns of
+/// that. The notice is known by the routine that raises it, since its text may be translated.
+fn skips_publication(notice: &[u8]) -> bool {
+    let mut fields = notice.split(|byte| *byte == 0);
+    fields.any(|field| field == b"RLoadPublications")
+}
+
+fn younger_publication(refusal: &Refusal) -> ConnectorError {
+    gap(format!(
+        "the publication is younger than the changes that are to be read: {refusal}"
+    ))
 }

@@ -43,7 +43,7 @@ pub(super) struct Login {
 ///
 /// A session that only holds a snapshot must not be ended for being idle. With row security off, the server refuses a
 /// table of which the user may see some rows only: it would give those rows as if they were all.
-const SETTINGS: [(&str, &str); 13] = [
+const SETTINGS: [(&str, &str); 14] = [
     ("client_encoding", "UTF8"),
     ("DateStyle", "ISO, YMD"),
     ("IntervalStyle", "postgres"),
@@ -52,6 +52,8 @@ const SETTINGS: [(&str, &str); 13] = [
     ("bytea_output", "hex"),
     ("search_path", "pg_catalog"),
     ("row_security", "off"),
+    // The stream warns of changes that it skips.
+    ("client_min_messages", "warning"),
     ("statement_timeout", "0"),
     ("lock_timeout", "30s"),
     ("idle_in_transaction_session_timeout", "0"),

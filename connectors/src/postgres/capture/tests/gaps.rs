@@ -142,7 +142,13 @@ async fn a_standby_that_lacked_what_was_read_is_a_gap_with_its_bounds() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_publication_that_is_younger_than_the_place_is_a_gap() {
-    let mut site = Site::new(shared(), &["t"], "CREATE TABLE t (id int PRIMARY KEY)");
+    younger_publication(shared()).await;
+    // This version skips the changes with a warning, where earlier ones fail.
+    younger_publication(&Postgres::start_version(18, &[("wal_level", "logical")])).await;
+}
+
+async fn younger_publication(server: &Postgres) {
+    let mut site = Site::new(server, &["t"], "CREATE TABLE t (id int PRIMARY KEY)");
     let mut capture = site.follow().await;
     site.run("INSERT INTO t VALUES (1)");
     let (_, position) = read(&mut capture, 1).await;
