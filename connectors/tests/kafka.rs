@@ -31,7 +31,8 @@ fn shared() -> &'static Kafka {
 
 /// Returns the server of the tests that kill theirs; they take turns.
 async fn mortal() -> MutexGuard<'static, Kafka> {
-    static SERVER: LazyLock<Mutex<Kafka>> = LazyLock::new(|| Mutex::new(Kafka::start()));
+    static SERVER: LazyLock<Mutex<Kafka>> =
+        LazyLock::new(|| Mutex::new(Kafka::start_for_crashes()));
     SERVER.lock().await
 }
 

@@ -46,6 +46,17 @@ const FAST: &[&str] = &[
     "-Dlog4j2.level=ERROR",
 ];
 
+/// Short timers and few internal partitions, for tests that crash a broker or its clients again and again.
+const QUICK_RECOVERY: &[(&str, &str)] = &[
+    ("offsets.topic.num.partitions", "1"),
+    ("transaction.state.log.num.partitions", "1"),
+    ("group.initial.rebalance.delay.ms", "0"),
+    ("broker.heartbeat.interval.ms", "100"),
+    ("broker.session.timeout.ms", "1000"),
+    ("controller.quorum.election.timeout.ms", "200"),
+    ("controller.quorum.fetch.timeout.ms", "500"),
+];
+
 /// The user that servers know, with its password, for PLAIN and for SCRAM.
 const USER: (&str, &str) = ("hermod", "pass word");
 
@@ -77,6 +88,14 @@ impl Kafka {
         Self::start_with(&[])
     }
 
+    /// Starts a server that recovers quickly after it was killed.
+    ///
+    /// # Panics
+    /// If the server cannot be installed, or does not start.
+    pub fn start_for_crashes() -> Self {
+        Self::start_with(QUICK_RECOVERY)
+    }
+
     /// Starts a server with further settings of `server.properties`.
     ///
     /// # Panics
@@ -98,11 +117,12 @@ impl Kafka {
             ("transaction.state.log.replication.factor", "3"),
             ("transaction.state.log.min.isr", "2"),
         ];
+        let settings = &[QUICK_RECOVERY, &settings].concat();
         // None is ready before a majority is there.
         std::thread::scope(|scope| {
             let starts = [1, 2, 3].map(|id| {
                 let member = (id, controllers.clone());
-                scope.spawn(move || Self::joined(member, SMALL, &settings, None))
+                scope.spawn(move || Self::joined(member, SMALL, settings, None))
             });
             starts.map(|start| start.join().expect("the server starts"))
         })
@@ -248,19 +268,10 @@ listener.name.sasl.plain.sasl.jaas.config=org.apache.kafka.common.security.plain
 listener.name.sasl.scram-sha-256.sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required;
 listener.name.sasl.scram-sha-512.sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required;
 log.dirs={folder}/data
-offsets.topic.num.partitions=1
 offsets.topic.replication.factor=1
-transaction.state.log.num.partitions=1
 transaction.state.log.replication.factor=1
 transaction.state.log.min.isr=1
-share.coordinator.state.topic.num.partitions=1
 share.coordinator.state.topic.replication.factor=1
-group.initial.rebalance.delay.ms=0
-group.min.session.timeout.ms=1000
-broker.heartbeat.interval.ms=100
-broker.session.timeout.ms=1000
-controller.quorum.election.timeout.ms=200
-controller.quorum.fetch.timeout.ms=500
 ",
             port = self.port,
             sasl = self.sasl_port,

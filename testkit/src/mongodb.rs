@@ -155,8 +155,7 @@ impl FerretDb {
             "--debug-addr=-".to_owned(),
             format!("--listen-addr=127.0.0.1:{port}"),
             "--handler=sqlite".to_owned(),
-            // A process that is killed loses nothing of what it has written; only the machine's own crash would take it.
-            "--sqlite-url=file:data/?_pragma=synchronous(off)".to_owned(),
+            "--sqlite-url=file:data/".to_owned(),
             "--state-dir=.".to_owned(),
             "--log-level=error".to_owned(),
         ];

@@ -23,9 +23,7 @@ static PROGRAM: Program = Program {
 /// Where the server writes what it keeps.
 const STORE: &str = "mosquitto.db";
 
-/// A running mosquitto with its own folder, which lets everybody in and keeps sessions without a limit.
-///
-/// It keeps them in memory, and writes them down when it ends and when it is told to: a crash takes what it has confirmed since then.
+/// A running mosquitto with its own folder, which lets everybody in and otherwise has its stock settings.
 pub struct Mosquitto {
     daemon: Daemon,
     port: u16,
@@ -53,6 +51,17 @@ impl Mosquitto {
         Self::start_with("")
     }
 
+    /// Starts a server with persistence, for tests of restarts, and with further lines of its configuration file. It writes its sessions
+    /// to disk when it ends and at [`Mosquitto::save`]: a crash loses what it has acknowledged since then.
+    ///
+    /// # Panics
+    /// If the server is not installed, or does not start.
+    pub fn start_persistent(settings: &str) -> Self {
+        Self::start_with(&format!(
+            "persistence true\npersistence_location FOLDER/\n{settings}"
+        ))
+    }
+
     /// Starts a server with further lines of its configuration file. `FOLDER` stands for [`Mosquitto::folder`] in them.
     ///
     /// # Panics
@@ -74,9 +83,7 @@ impl Mosquitto {
         let folder = server.folder().display().to_string();
         // `root` keeps it from changing to a user that may not read the folder.
         let text = format!(
-            "listener {} 127.0.0.1\nallow_anonymous true\nuser root\npersistence true\npersistence_location {folder}/\n\
-             persistence_file {STORE}\nautosave_interval 0\nmax_inflight_messages 0\n\
-             max_queued_messages 1000000\nset_tcp_nodelay true\n{}\n",
+            "listener {} 127.0.0.1\nallow_anonymous true\nuser root\n{}\n",
             server.port,
             settings.replace("FOLDER", &folder)
         );

@@ -19,7 +19,7 @@ static PROGRAM: Program = Program {
     end: "KILL",
 };
 
-/// A running Redis with its own folder, an append-only file that is synced before each answer, and no password.
+/// A running Redis with its own folder and stock settings.
 pub struct Redis {
     daemon: Daemon,
     port: u16,
@@ -36,8 +36,7 @@ impl Redis {
     /// If the server is not installed, or does not start.
     pub fn shared() -> &'static Self {
         // Not dropped, as no static is: the watchdog ends it.
-        static SERVER: LazyLock<Redis> =
-            LazyLock::new(|| Redis::start_with(&[("appendonly", "no")]));
+        static SERVER: LazyLock<Redis> = LazyLock::new(Redis::start);
         &SERVER
     }
 
@@ -47,6 +46,14 @@ impl Redis {
     /// If the server is not installed, or does not start.
     pub fn start() -> Self {
         Self::start_with(&[])
+    }
+
+    /// Starts a server that syncs its append-only file before each reply, for tests of crashes.
+    ///
+    /// # Panics
+    /// If the server is not installed, or does not start.
+    pub fn start_durable() -> Self {
+        Self::start_with(&[("appendonly", "yes"), ("appendfsync", "always")])
     }
 
     /// Starts a server with further settings, named as in `redis.conf`.
@@ -110,9 +117,6 @@ impl Redis {
             ("--port", self.port.to_string()),
             ("--bind", "127.0.0.1".to_owned()),
             ("--dir", self.daemon.folder().display().to_string()),
-            ("--save", String::new()),
-            ("--appendonly", "yes".to_owned()),
-            ("--appendfsync", "always".to_owned()),
         ];
         let mut arguments: Vec<String> = fixed
             .into_iter()

@@ -70,7 +70,7 @@ fn a_killed_opensearch_comes_back_with_what_it_had_confirmed() {
 
 #[test]
 fn a_killed_redis_comes_back_with_what_it_had_confirmed() {
-    let mut redis = Redis::start_with(&[("stream-node-max-entries", "7")]);
+    let mut redis = Redis::start_with(&[("appendonly", "yes"), ("stream-node-max-entries", "7")]);
     redis.cli(&["XADD", "s", "1-1", "a", "b"]);
     redis.kill();
     assert!(std::net::TcpStream::connect(("127.0.0.1", redis.port())).is_err());
@@ -82,7 +82,7 @@ fn a_killed_redis_comes_back_with_what_it_had_confirmed() {
 
 #[test]
 fn a_killed_kafka_comes_back_with_what_it_had_taken() {
-    let mut kafka = Kafka::start();
+    let mut kafka = Kafka::start_for_crashes();
     kafka.create("t", 3, &[("cleanup.policy", "compact")]);
     let mut record = KafkaRecord::new("354afe16-939a-4ea8-8e17-8bb0840b6886", "one");
     record.headers = vec![
@@ -184,7 +184,7 @@ fn shared_servers_end_with_the_process_of_the_tests_even_when_that_is_killed() {
 
 #[test]
 fn a_killed_mosquitto_comes_back_with_what_it_had_written_down_and_leaves_nothing_behind() {
-    let mut mosquitto = Mosquitto::start();
+    let mut mosquitto = Mosquitto::start_persistent("");
     let folder = mosquitto.folder().to_owned();
     let listener = ["-i", "reader", "-c", "-q", "1", "-t", "t"];
     mosquitto.subscribe(&[&listener[..], &["-E"]].concat());

@@ -21,7 +21,12 @@ const AT_ONCE: usize = 800;
 pub(super) fn run(bench: &Bench<'_>, report: &mut Report) -> anyhow::Result<()> {
     for (workload, sync) in [("redis-sink", "everysec"), ("redis-synced", "always")] {
         // It would begin to write its file anew in the middle of a measurement.
-        let settings = [("appendfsync", sync), ("auto-aof-rewrite-percentage", "0")];
+        let settings = [
+            ("save", ""),
+            ("appendonly", "yes"),
+            ("appendfsync", sync),
+            ("auto-aof-rewrite-percentage", "0"),
+        ];
         let server = Redis::start_with(&settings);
         let mut sinks = Case::new(workload, "messages/s", REFERENCE);
         let mut sources = Case::new("redis-source", "messages/s", REFERENCE);

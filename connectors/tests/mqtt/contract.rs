@@ -24,8 +24,12 @@ struct Topic {
 
 impl Topic {
     fn new(more: Value) -> Self {
+        Self::on(Mosquitto::start_persistent(""), more)
+    }
+
+    fn on(server: Mosquitto, more: Value) -> Self {
         Self {
-            server: Mosquitto::start(),
+            server,
             more,
             name: String::new(),
             produced: 0,
@@ -135,9 +139,11 @@ async fn sink_mqtt_5_once() {
     check_sink(&mut Topic::new(json!({"version": "v5", "qos": 2}))).await;
 }
 
+/// The suite reads 40 messages before it acknowledges, and with MQTT 3.1.1 only the broker can allow that.
 #[tokio::test(flavor = "multi_thread")]
 async fn source_mqtt() {
-    check_source(&mut Topic::new(json!({}))).await;
+    let server = Mosquitto::start_persistent("max_inflight_messages 40");
+    check_source(&mut Topic::on(server, json!({}))).await;
 }
 
 /// The suite reads more than the default before it answers.

@@ -199,10 +199,12 @@ fn check(seed: u64, is_once: bool, topic: &str, numbers: &[usize]) {
 
 async fn sweep(seed: u64) -> BTreeMap<&'static str, u32> {
     let is_once = seed % 2 == 1;
-    let server = Mosquitto::start_with("max_inflight_messages 50");
+    // All messages wait for a client that is offline, before and after they are moved.
+    let server = Mosquitto::start_persistent("max_queued_messages 100000");
     let wire = Wire::to(server.port()).await;
     let url = format!("mqtt://127.0.0.1:{}", wire.port());
-    let (qos, version) = if is_once { (2, "v5") } else { (1, "v3.1.1") };
+    let qos = if is_once { 2 } else { 1 };
+    let version = super::VERSIONS[usize::from(seed % 4 < 2)];
     let more = json!({"url": url, "qos": qos, "version": version, "timeout_ms": 10_000});
     let with = |one: &str, value: Value| {
         let mut config = more.clone();

@@ -44,7 +44,7 @@ async fn case_r5_a_late_repeat_is_recognised_behind_many_other_messages() {
 /// What the server remembers of a reader may go back in time with a restart; the place that counts is ours.
 #[tokio::test]
 async fn case_redis4_a_restart_of_the_server_brings_nothing_again() {
-    let mut server = Redis::start();
+    let mut server = Redis::start_durable();
     add(&server, "orders", "1-0", "1");
     let config = config(&server, "orders", &json!({}));
     let mut reader = Reader::open(&config, None).await;

@@ -60,7 +60,7 @@ impl SinkDriver for Target {
 #[tokio::test]
 async fn sink_redis() {
     let mut target = Target {
-        server: Redis::start(),
+        server: Redis::start_durable(),
         stream: String::new(),
         more: json!({}),
     };
@@ -120,7 +120,7 @@ impl SourceDriver for Origin {
 #[tokio::test]
 async fn source_redis() {
     let mut origin = Origin {
-        server: Redis::start(),
+        server: Redis::start_durable(),
         streams: vec![String::new()],
         more: json!({}),
         made: 0,

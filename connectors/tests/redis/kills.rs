@@ -216,7 +216,7 @@ async fn sweep(server: Redis, seed: u64) -> Redis {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn whatever_is_killed_each_message_is_there_once_and_is_read() {
-    let mut server = Redis::start();
+    let mut server = Redis::start_durable();
     for seed in sweep_seeds(RUNS) {
         println!("seed {seed}");
         server = sweep(server, seed).await;
