@@ -66,6 +66,9 @@ impl Metadata {
     /// `true` or `false`.
     pub const DECIMAL_COMMA: &'static str = "decimal_comma";
 
+    /// Name under which a source records why it could not read a message; see [`Message::with_unreadable`].
+    pub const UNREADABLE: &'static str = "_hermod_unreadable";
+
     /// Returns the value under `name`.
     pub fn get(&self, name: &str) -> Option<&Text> {
         self.pairs
@@ -195,6 +198,22 @@ impl Message {
     pub fn with_position(mut self, position: Position) -> Self {
         self.position = Some(position);
         self
+    }
+
+    /// Marks a message that the source could not read exactly. The engine writes it to the dead-letter queue with `reason` instead of
+    /// delivering it, and its neighbours are unaffected (I13).
+    ///
+    /// The message should hold as much as could be read: replaying the dead letter delivers that. If nothing could be read, give it
+    /// [`Payload::absent`], and a replay fails again. `reason` names the message and the field, never a value.
+    #[must_use]
+    pub fn with_unreadable(mut self, reason: impl Into<Text>) -> Self {
+        self.metadata.set(Metadata::UNREADABLE, reason);
+        self
+    }
+
+    /// Returns why the source could not read the message, if it could not.
+    pub fn unreadable(&self) -> Option<&Text> {
+        self.metadata.get(Metadata::UNREADABLE)
     }
 
     /// Returns about how many bytes the message takes in memory and on disk.

@@ -42,7 +42,8 @@ impl Graph {
         witness: &mut impl Witness,
     ) -> Option<usize> {
         let pipe = self.pipe.as_ref().filter(|_| self.gate.is_none())?;
-        if !only.contains(pipe.sink) || message.outlet().is_some() {
+        if !only.contains(pipe.sink) || message.outlet().is_some() || message.unreadable().is_some()
+        {
             return None;
         }
         witness.comes(self.sources[0], message);
