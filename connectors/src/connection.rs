@@ -8,6 +8,7 @@ pub(crate) mod offload;
 pub(crate) mod proxy;
 pub(crate) mod relay;
 mod resolver;
+pub(crate) mod rotating;
 pub(crate) mod service;
 pub(crate) mod steps;
 pub(crate) mod tls;

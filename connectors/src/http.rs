@@ -232,7 +232,8 @@ impl HttpSink {
                 "failed"
             };
             let message = format!("{} {what}", self.request());
-            ConnectorError::new(ErrorKind::Unavailable, message).with_source(why(error))
+            ConnectorError::new(crate::connection::proxy::failure_kind(&error), message)
+                .with_source(why(error))
         };
         let mut response = self
             .client

@@ -52,6 +52,7 @@ mod sqlite;
 mod sse;
 mod stdout;
 mod text;
+mod unreadable;
 mod websocket;
 
 use std::sync::LazyLock;

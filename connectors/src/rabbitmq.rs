@@ -15,6 +15,7 @@ mod queue_sink;
 mod queue_source;
 mod read_back;
 mod runtime;
+mod sanitizer;
 mod stream_sink;
 mod stream_source;
 mod target;

@@ -4,6 +4,8 @@
 #[cfg(test)]
 mod contract;
 #[cfg(test)]
+mod deadlines;
+#[cfg(test)]
 mod elasticsearch;
 #[cfg(test)]
 mod group;
@@ -50,6 +52,8 @@ mod replication;
 #[cfg(test)]
 #[cfg(feature = "objects")]
 mod s3;
+#[cfg(test)]
+mod secrets;
 mod slices;
 #[cfg(test)]
 mod sql_query;

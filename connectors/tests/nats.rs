@@ -6,6 +6,7 @@ mod contract;
 mod core;
 mod kills;
 mod streams;
+mod unreadable;
 
 use std::sync::{
     Arc,

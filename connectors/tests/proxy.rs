@@ -61,6 +61,11 @@ async fn every_kind_of_connection_is_led_through_the_proxy() {
                 text.contains("the proxy `127.0.0.1:"),
                 "{scheme} {kind}: {text}"
             );
+            assert_eq!(
+                error.kind(),
+                hermod_sdk::ErrorKind::Auth,
+                "{scheme} {kind}: {text}"
+            );
             assert!(!text.contains("swordfish"), "{text}");
         }
         for (kind, mut config) in [("postgres_cdc", store), ("mysql_cdc", tables)] {

@@ -10,6 +10,7 @@ mod letters;
 mod peer;
 mod queues;
 mod streams;
+mod unreadable;
 
 use std::{
     sync::{

@@ -8,6 +8,7 @@ mod kills;
 mod parquet;
 mod sink;
 mod source;
+mod unreadable;
 
 use std::{
     io::Read as _,
@@ -217,6 +218,11 @@ impl Reader {
     }
 }
 
+/// Returns the payload, or for a dead letter `!` and the name of its object.
 fn payload(message: &Message) -> String {
+    if let Some(reason) = message.unreadable() {
+        assert!(reason.contains(&format!("`{}`", message.table)), "{reason}");
+        return format!("!{}", message.table);
+    }
     String::from_utf8(message.payload.bytes().to_vec()).expect("the payload is text")
 }

@@ -166,7 +166,6 @@ async fn a_service_that_has_no_more_ends_the_source() {
 
 #[tokio::test]
 async fn refusals_say_what_to_look_at() {
-    let long = format!("data: {}\n\n", "x".repeat(2000));
     for (answer, kind, words) in [
         (Answer::status(401), ErrorKind::Auth, "credentials"),
         (
@@ -179,7 +178,6 @@ async fn refusals_say_what_to_look_at() {
             ErrorKind::Auth,
             "no stream of events",
         ),
-        (stream(long), ErrorKind::Auth, "`event_bytes_max`"),
         (Answer::Close, ErrorKind::Unavailable, "no stream from"),
     ] {
         let server = Http::start_with(move |_| answer.clone());
@@ -203,4 +201,25 @@ async fn a_silent_stream_is_taken_for_lost_where_that_is_told() {
     first.write_all(head.as_bytes()).await.unwrap();
     let again = tokio::time::timeout(Duration::from_secs(20), listener.accept()).await;
     assert!(again.is_ok(), "it does not connect again");
+}
+
+#[tokio::test]
+async fn i13_an_oversized_event_is_one_dead_letter() {
+    let events = format!(
+        "data: a\n\nid: 2\ndata: {}\n\ndata: c\n\n",
+        "x".repeat(2000)
+    );
+    let server = Http::start_with(move |_| stream(events.clone()));
+    let config = json!({"url": server.url("/s"), "event_bytes_max": 1024});
+    let mut reader = Reader::open(&*source("sse", &config), None).await;
+    let mut messages = Vec::new();
+    while messages.len() < 3 {
+        messages.extend(reader.batch().await.unwrap());
+    }
+    assert_eq!((&*text(&messages[0]), &*text(&messages[2])), ("a", "c"));
+    let reason = messages[1].unreadable().unwrap();
+    assert!(
+        reason.contains("`s:2`") && reason.contains("`event_bytes_max`"),
+        "{reason}"
+    );
 }

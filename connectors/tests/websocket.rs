@@ -337,10 +337,15 @@ async fn refusals_say_what_to_look_at() {
     }
     let server = Server::start(|_| Some("x".repeat(2000))).await;
     let config = json!({"url": server.url(), "subscribe": ["a"], "max_message_bytes": 1000});
-    let error = Reader::open(&*source("websocket", &config), None)
-        .await
-        .error()
-        .await;
+    let mut reader = Reader::open(&*source("websocket", &config), None).await;
+    let letters = reader.batch().await.unwrap();
+    assert!(
+        letters[0]
+            .unreadable()
+            .unwrap()
+            .contains("longer than 1000 bytes")
+    );
+    let error = reader.error().await;
     assert!(
         error.report().contains("`max_message_bytes`"),
         "{}",

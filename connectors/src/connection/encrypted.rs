@@ -2,20 +2,21 @@
 
 use std::{io, sync::Arc};
 
-use hermod_sdk::{ConnectorError, ErrorKind};
+use hermod_sdk::ConnectorError;
 use rustls::pki_types::ServerName;
 use tokio::net::TcpStream;
 use tokio_rustls::{TlsConnector, client::TlsStream};
 
 use super::{
     access::TlsSettings,
+    proxy::failure_kind,
     tls::{Trust, Versions, client_config_as},
 };
 
 /// Says why there is no connection to `place`; `hint` stands behind it and begins with a semicolon.
 pub(crate) fn unreachable(place: &str, hint: &str, error: io::Error) -> ConnectorError {
     let message = format!("connecting to `{place}` failed{hint}");
-    ConnectorError::new(ErrorKind::Unavailable, message).with_source(error)
+    ConnectorError::new(failure_kind(&error), message).with_source(error)
 }
 
 /// Encrypts a connection to `host`, which people know as `place`. `is_plain` is the hint for a server that speaks no TLS.

@@ -183,6 +183,18 @@ async fn through(proxy: &Intercept, address: Uri) -> Result<TcpStream, String> {
     Ok(TokioIo::into_inner(stream))
 }
 
+/// Returns the kind of a failure to connect: `Auth` if a proxy refused its credentials, so that they are read again.
+pub(crate) fn failure_kind(error: &dyn std::error::Error) -> ErrorKind {
+    // hyper-util does not export the types of these errors.
+    let refusals = ["proxy authorization required", "credentials not accepted"];
+    let text = told(error);
+    if refusals.iter().any(|refusal| text.contains(refusal)) {
+        ErrorKind::Auth
+    } else {
+        ErrorKind::Unavailable
+    }
+}
+
 /// Writes an error with its causes.
 fn told(error: &dyn std::error::Error) -> String {
     let mut text = error.to_string();

@@ -20,7 +20,7 @@ use url::Url;
 
 use super::{
     access::{AuthSettings, TlsSettings, check_way},
-    proxy::{Proxy, ProxySettings, dial},
+    proxy::{Proxy, ProxySettings, dial, failure_kind},
     tls::{Trust, Versions, client_config_as},
     watch::watch_as_usual,
     web::{Headers, Way, shown, unsendable},
@@ -153,7 +153,7 @@ impl WebAccess {
             .unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into()))
             .map_err(|error| {
                 let message = format!("`{}` cannot be reached", shown(url));
-                ConnectorError::new(ErrorKind::Unavailable, message).with_source(error)
+                ConnectorError::new(failure_kind(&error), message).with_source(error)
             })
     }
 }

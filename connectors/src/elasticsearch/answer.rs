@@ -183,7 +183,7 @@ fn refusal(status: u16, cause: &Cause, target: &Target, change: &Change<'_>) -> 
         "illegal_argument_exception" if cause.says("pipeline with id") => Some("check `pipeline`".to_owned()),
         "resource_already_exists_exception" => Some("the index is being made".to_owned()),
         _ if matches!(status, 401 | 403) => Some("the user lacks a right, or the index is blocked".to_owned()),
-        _ if status == 429 || status >= 500 => Some("the cluster takes no more at the moment".to_owned()),
+        _ if matches!(status, 408 | 429) || status >= 500 => Some("the cluster takes no more at the moment".to_owned()),
         _ => None,
     };
     if let Some(what) = of_index {

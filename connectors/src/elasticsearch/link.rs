@@ -235,7 +235,7 @@ impl Node {
         } else {
             format!("`{node}` has ended the connection without an answer")
         };
-        let error = ConnectorError::new(ErrorKind::Unavailable, message);
+        let error = ConnectorError::new(crate::connection::proxy::failure_kind(&cause), message);
         Silence {
             error: error.with_source(why(cause)),
             is_broken_off,

@@ -129,6 +129,8 @@ impl Place {
             Err(error) if confirms_later || error.kind().policy() == Policy::Stop => {
                 self.sink = None;
             }
+            // The next attempt opens it again, and so reads its secrets again.
+            Err(error) if error.kind() == hermod_sdk::ErrorKind::Auth => self.sink = None,
             Err(_) => {}
         }
         written

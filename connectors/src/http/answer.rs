@@ -7,6 +7,7 @@ use hermod_sdk::{ConnectorError, ErrorKind, Message, Outcome, Written};
 use reqwest::{StatusCode, header::HeaderMap};
 use serde_json::Value;
 
+use super::sign::kind_by_error_code;
 use crate::connection::web::shown;
 
 /// Longest wait that the other side can ask for; a longer one is cut to this.
@@ -40,12 +41,14 @@ pub(super) struct Own {
 pub(crate) fn failure(status: StatusCode) -> Option<ErrorKind> {
     match status.as_u16() {
         200..=299 => None,
-        429 => Some(ErrorKind::Throttled),
+        420 | 429 => Some(ErrorKind::Throttled),
         // A redirect is not followed: a body that is sent somewhere else than configured is a leak, and a
         // `POST` that becomes a `GET` is a loss. A person must look, as with credentials. The others speak of the
         // address, not of what was sent to it.
         300..=399 | 401..=405 | 407 | 410 | 414 | 421 | 426 => Some(ErrorKind::Auth),
-        408 | 423 | 425 | 500..=599 => Some(ErrorKind::Unavailable),
+        // Gateways and frameworks report an expired token or session with these.
+        419 | 440 | 498 => Some(ErrorKind::Auth),
+        408 | 423 | 425 | 449 | 460 | 499 | 500..=599 => Some(ErrorKind::Unavailable),
         400..=499 => Some(ErrorKind::Rejected),
         // Nothing else is an HTTP status; what was sent may or may not have been taken.
         _ => Some(ErrorKind::Unavailable),
@@ -101,6 +104,10 @@ impl Answer {
             StatusCode::CONFLICT if own.in_flight || self.says_in_flight() => {
                 ErrorKind::Unavailable
             }
+            _ if kind == ErrorKind::Rejected => self
+                .json()
+                .and_then(|body| kind_by_error_code(&body))
+                .unwrap_or(kind),
             _ => kind,
         })
     }
@@ -116,6 +123,11 @@ impl Answer {
             "in-flight",
             "being processed",
             "still processing",
+            "deadlock",
+            "serialization failure",
+            "could not serialize",
+            "lock timeout",
+            "lock wait timeout",
         ];
         self.retry_after.is_some() || words.iter().any(|word| text.contains(word))
     }

@@ -21,7 +21,12 @@ const SUCCESSES: [&str; 3] = ["success", "succeeded", "ok"];
 const VERDICT_FIELDS: [&str; 2] = ["status", "result"];
 const VERDICTS: [&str; 2] = ["error", "fail"];
 /// Parts of the names of failures that pass by themselves.
-const PASSING: [&str; 14] = [
+const PASSING: [&str; 19] = [
+    "deadlock",
+    "serializationfailure",
+    "notleader",
+    "overloaded",
+    "tryagain",
     "throttl",
     "throughputexceeded",
     "toomanyrequests",
@@ -36,6 +41,32 @@ const PASSING: [&str; 14] = [
     "backenderror",
     "timeout",
     "timedout",
+];
+/// Parts of error codes that mean throttling or a conflict between transactions, even under a 4xx status as AWS sends them.
+const TRANSIENT_CODES: [&str; 10] = [
+    "throttl",
+    "throughputexceeded",
+    "toomanyrequests",
+    "rateexceeded",
+    "ratelimitexceeded",
+    "ratelimited",
+    "slowdown",
+    "deadlock",
+    "serializationfailure",
+    "transactionconflict",
+];
+/// Error codes that mean wrong or expired credentials, whatever the status.
+const AUTH_CODES: [&str; 10] = [
+    "invalidauth",
+    "notauthed",
+    "invalidtoken",
+    "invalidapikey",
+    "tokenexpired",
+    "tokenrevoked",
+    "expiredtoken",
+    "expiredtokenexception",
+    "unauthenticated",
+    "unrecognizedclientexception",
 ];
 /// What is said of a message that was not tried because of another one.
 const NOT_TRIED: [&str; 2] = ["stopped", "aborted"];
@@ -71,7 +102,26 @@ pub(super) fn failure_in(
         .find(|(name, value)| tells_of_a_failure(&plain(name), value, most))?;
     let passes = names_of(told, DEPTH_MAX).any(|name| is_passing(&name))
         || own_names_of(fields, DEPTH_MAX).any(|name| is_passing(&name));
-    Some((kind(passes), None))
+    let is_auth = own_names_of(fields, DEPTH_MAX).any(|name| AUTH_CODES.contains(&&*name));
+    Some((
+        if is_auth {
+            ErrorKind::Auth
+        } else {
+            kind(passes)
+        },
+        None,
+    ))
+}
+
+/// Returns the kind of a 4xx response whose error code shows that the message is not at fault.
+pub(super) fn kind_by_error_code(body: &Value) -> Option<ErrorKind> {
+    own_names_of(body.as_object()?, DEPTH_MAX).find_map(|name| {
+        if AUTH_CODES.contains(&&*name) {
+            return Some(ErrorKind::Auth);
+        }
+        let is_transient = TRANSIENT_CODES.iter().any(|code| name.contains(code));
+        is_transient.then_some(ErrorKind::Throttled)
+    })
 }
 
 fn kind(passes: bool) -> ErrorKind {
@@ -141,7 +191,7 @@ pub(super) fn failure_in_text(body: &[u8]) -> Option<ErrorKind> {
     let is_failed = VERDICTS.contains(&line.as_str())
         || TEXT_BEGINNINGS.iter().any(|begin| line.starts_with(begin))
         || line.contains("db::exception");
-    is_failed.then_some(ErrorKind::Rejected)
+    is_failed.then(|| kind(line.starts_with("internal") || line.contains("deadlock")))
 }
 
 /// Whether the root of an XML document says that it is an error, or the one in the envelope of SOAP.

@@ -58,7 +58,10 @@ impl Refusal {
             let label = label.as_str().unwrap_or_default();
             matches!(
                 label,
-                "RetryableWriteError" | "ResumableChangeStreamError" | "TransientTransactionError"
+                "RetryableWriteError"
+                    | "SystemOverloadedError"
+                    | "ResumableChangeStreamError"
+                    | "TransientTransactionError"
             )
         });
         Self {
@@ -73,7 +76,10 @@ impl Refusal {
     ///
     /// Source: `src/mongo/base/error_codes.yml` of MongoDB; the first two lines are those of the specification "Retryable Writes".
     pub(super) fn is_passing(&self) -> bool {
+        // FerretDB reports a violated unique index as an internal error.
+        let is_internal = self.code == 1 && !self.words.contains("constraint");
         self.is_passing
+            || is_internal
             || matches!(
                 self.code,
                 6 | 7 | 89 | 91 | 189 | 262 | 9001 | 10107 | 11600 | 11602 | 13435 | 13436
@@ -82,7 +88,13 @@ impl Refusal {
                     // Locks, time and room are short.
                     | 24 | 46 | 50 | 112 | 202 | 225 | 246 | 14031
                     // What is sharded is on its way to another place.
-                    | 63 | 13388 | 334
+                    | 63 | 13388 | 334 | 249 | 250 | 272 | 319 | 342 | 343 | 406 | 414
+                    // Unknown errors, killed operations, and lost connections between servers.
+                    | 8 | 11601 | 237 | 279 | 281 | 290 | 317 | 355 | 358 | 384 | 407
+                    // Write concerns, conflicting operations, and blocked writes.
+                    | 64 | 79 | 100 | 117 | 134 | 175 | 239 | 251 | 267 | 314 | 371 | 412 | 12586 | 12587
+                    // Overload and quotas; 16500 is the rate limit of Azure Cosmos DB.
+                    | 146 | 261 | 264 | 365 | 402 | 433 | 12501 | 16500
             )
     }
 
@@ -90,7 +102,7 @@ impl Refusal {
     pub(super) fn error(&self, doing: &str) -> ConnectorError {
         let (kind, mend) = match self.code {
             _ if self.is_passing() => (ErrorKind::Unavailable, ""),
-            18 => (
+            18 | 391 => (
                 ErrorKind::Auth,
                 "check `user` and `password`, and whether `auth_source` is the database that knows the user",
             ),
@@ -138,5 +150,31 @@ pub(super) fn number(document: &RawDocument, name: &str) -> Option<i64> {
         RawBsonRef::Double(number) => Some(number as i64),
         RawBsonRef::Boolean(is) => Some(is.into()),
         _ => None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_errors_in_the_data_reject_a_document() {
+        let kind = |code| {
+            Refusal {
+                code,
+                ..Refusal::default()
+            }
+            .error("writing")
+            .kind()
+        };
+        for code in [1, 24, 100, 112, 189, 365, 371, 433, 10107, 11601, 16500] {
+            assert_eq!(kind(code), ErrorKind::Unavailable, "{code}");
+        }
+        for code in [13, 18, 391] {
+            assert_eq!(kind(code), ErrorKind::Auth, "{code}");
+        }
+        for code in [2, 121, 11000] {
+            assert_eq!(kind(code), ErrorKind::Rejected, "{code}");
+        }
     }
 }

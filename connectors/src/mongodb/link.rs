@@ -320,7 +320,7 @@ fn unreachable(host: &Host, hint: &str, error: io::Error) -> ConnectorError {
         _ => hint,
     };
     let message = format!("connecting to `{host}` failed{hint}");
-    ConnectorError::new(ErrorKind::Unavailable, message).with_source(error)
+    ConnectorError::new(crate::connection::proxy::failure_kind(&error), message).with_source(error)
 }
 
 async fn encrypt(

@@ -5,6 +5,7 @@ mod config;
 mod event;
 mod place;
 mod reader;
+mod repair;
 
 use std::time::{SystemTime, UNIX_EPOCH};
 

@@ -29,6 +29,7 @@ pub(super) fn words(reason: &Reason) -> String {
         0x8f => "the topic's filter is not allowed",
         0x90 => "the topic's name is not allowed",
         0x91 => "the packet's number is in use",
+        0x92 => "it does not know the packet identifier",
         0x93 => "too many messages were on their way",
         0x95 => "too large",
         0x96 => "messages come too fast",

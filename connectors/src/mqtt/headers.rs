@@ -66,6 +66,13 @@ pub(super) fn message(id: String, publish: Publish) -> Message {
     let mut message = Message::new(id, publish.payload)
         .with_table(topic)
         .with_key(key);
+    if let Some(what) = publish.malformed {
+        let reason = format!(
+            "an MQTT message on `{}` cannot be read: {what}",
+            message.table.escape_debug()
+        );
+        message = message.with_unreadable(reason);
+    }
     if publish.retain {
         message.metadata.set(RETAINED, "true");
     }
@@ -111,6 +118,7 @@ mod tests {
             id: 1,
             properties: properties.clone(),
             payload: Bytes::from_static(b"x"),
+            malformed: None,
         };
         let message = message("1".into(), publish);
         assert_eq!(

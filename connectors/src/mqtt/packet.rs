@@ -8,11 +8,13 @@ pub(super) mod properties;
 
 use bytes::{BufMut as _, Bytes, BytesMut};
 use mqttbytes_core::primitives::{
-    Error, check, read_mqtt_string, read_u8, read_u16, write_mqtt_bytes, write_remaining_length,
+    Error, check, length, read_mqtt_bytes, read_u8, read_u16, validate_mqtt_string,
+    write_mqtt_bytes, write_remaining_length,
 };
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use crate::unreadable::escaped;
 use properties::{Properties, REASON, write_text};
 
 /// Version of the protocol.
@@ -55,6 +57,8 @@ pub(super) struct Publish {
     pub(super) id: u16,
     pub(super) properties: Properties,
     pub(super) payload: Bytes,
+    /// What was wrong with a received message. It is a dead letter then.
+    pub(super) malformed: Option<&'static str>,
 }
 
 /// Steps by which two sides agree that a message has arrived, as packets number them.
@@ -225,19 +229,36 @@ impl MqttVersion {
 
     fn published(self, head: u8, body: &mut Bytes) -> Result<Publish, Error> {
         let qos = head >> 1 & 3;
-        let topic = read_mqtt_string(body)?;
+        let topic = read_mqtt_bytes(body)?;
         let id = if qos > 0 { read_u16(body)? } else { 0 };
         if qos > 2 || (qos > 0 && id == 0) {
             return Err(Error::MalformedPacket);
+        }
+        // I13: a disconnect, which the standard asks for, would only have the broker send the same message again.
+        let mut malformed = validate_mqtt_string(&topic)
+            .is_err()
+            .then_some("its topic is not a valid MQTT string");
+        let mut properties = Properties::default();
+        if self.has_properties() && !body.is_empty() {
+            let (prefix, bytes) = length(body.iter())?;
+            if body.len() < prefix + bytes {
+                return Err(Error::BoundaryCrossed(bytes));
+            }
+            let mut block = body.split_to(prefix + bytes);
+            match Properties::read(&mut block) {
+                Ok(read) => properties = read,
+                Err(_) => malformed = Some("one of its properties is malformed or not valid UTF-8"),
+            }
         }
         Ok(Publish {
             is_again: head & 8 != 0,
             qos,
             retain: head & 1 != 0,
-            topic,
+            topic: escaped(&topic),
             id,
-            properties: self.properties(body)?,
+            properties,
             payload: std::mem::take(body),
+            malformed,
         })
     }
 

@@ -4,15 +4,19 @@ mod config;
 mod delivery;
 mod unfinished;
 
+use std::time::Duration;
+
 use async_trait::async_trait;
 use hermod_sdk::{
     Batch, BatchSize, Confirms, ConnectorError, Dataset, Finding, Locality, Repeats, Sink,
     SinkConnector, SinkContext, Spec, Stability, Written,
 };
+use tokio::time::timeout;
 
 use super::{
     advice,
     link::{Client, Link},
+    packet::MqttVersion,
 };
 use delivery::{Delivery, Desk};
 use unfinished::Unfinished;
@@ -21,6 +25,9 @@ pub use config::MqttSinkConfig;
 
 /// How long the server keeps what it knows of unfinished messages, in seconds.
 const SESSION_S: u32 = 24 * 3600;
+
+/// How long a broker may take to answer the MQTT 5 connection that asks for its in-flight limit.
+const LIMIT_QUERY_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Sends messages to topics.
 ///
@@ -48,6 +55,30 @@ impl MqttTopics {
         Ok(link)
     }
 
+    /// Returns how many QoS 2 messages the broker accepts in flight from an MQTT 3.1.1 client.
+    ///
+    /// I3: 3.1.1 can neither announce that limit nor reject a message, and Mosquitto acknowledges and drops whatever exceeds
+    /// `max_inflight_messages`. The same limit is announced as Receive Maximum to MQTT 5 clients, so the sink asks that way. One
+    /// message at a time is the only safe window for a broker that does not say.
+    async fn in_flight_limit(&self) -> u16 {
+        let mut access = self.desk.config.access.clone();
+        access.version = MqttVersion::V5;
+        let client = Client {
+            id: &self.client,
+            session_s: None,
+            receive_max: 1,
+        };
+        let Ok(Ok(mut link)) = timeout(LIMIT_QUERY_TIMEOUT, Link::open(&access, client)).await
+        else {
+            tracing::info!(
+                "the broker does not announce an in-flight limit over MQTT 5; sending QoS 2 messages one at a time"
+            );
+            return 1;
+        };
+        link.close().await;
+        link.grants.receive_max
+    }
+
     /// Has the server forget what an earlier opening has begun: the same ids stand for other messages.
     async fn forget(&self) -> Result<(), ConnectorError> {
         let client = Client {
@@ -73,9 +104,13 @@ impl Sink for MqttTopics {
         let sent = delivery.send(&mut link).await;
         match sent {
             Ok(()) => {
-                let written = delivery.written(None);
-                self.link = Some(link);
-                Ok(written)
+                // The next attempt reconnects, and so reads the credentials again.
+                if delivery.is_unauthorized() {
+                    link.close().await;
+                } else {
+                    self.link = Some(link);
+                }
+                Ok(delivery.written(None))
             }
             Err(error) if delivery.has_outcome() => Ok(delivery.written(Some(&error))),
             Err(error) => Err(error),
@@ -120,6 +155,7 @@ impl SinkConnector for MqttTopics {
         let mut sink = Self {
             desk: Desk {
                 route: config.route()?,
+                window: config.max_in_flight,
                 config,
                 unfinished: Unfinished::default(),
                 last_id: 0,
@@ -130,6 +166,9 @@ impl SinkConnector for MqttTopics {
         };
         if sink.desk.config.qos == 2 {
             sink.forget().await?;
+            if sink.desk.config.access.version == MqttVersion::V3 && sink.desk.window > 1 {
+                sink.desk.window = sink.desk.window.min(sink.in_flight_limit().await);
+            }
         }
         sink.link = Some(sink.connect().await?);
         Ok(sink)

@@ -48,7 +48,8 @@ impl Failure {
         let code = match self {
             Self::Refused { code, .. } => *code,
             Self::Login(_) => return ErrorKind::Auth,
-            Self::Broken { .. } | Self::Late { .. } | Self::Unreadable { .. } => {
+            Self::Broken { source, .. } => return crate::connection::proxy::failure_kind(source),
+            Self::Late { .. } | Self::Unreadable { .. } => {
                 return ErrorKind::Unavailable;
             }
         };

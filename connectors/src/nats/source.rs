@@ -3,6 +3,7 @@
 mod config;
 mod message;
 mod reader;
+mod recovery;
 
 use async_nats::jetstream::{
     Context,

@@ -6,10 +6,38 @@ use hermod_sdk::{ConnectorError, ErrorKind};
 use http::StatusCode;
 
 use super::wire::Refusal;
+use crate::connection::proxy::failure_kind;
 
 /// Returns the refusal that an error was made of, if a service has answered at all.
 pub(super) fn refusal(error: &object_store::Error) -> Option<&Refusal> {
     causes(error).find_map(|cause| cause.downcast_ref())
+}
+
+/// Whether the object has to be restored from an archive tier before it can be read.
+pub(super) fn is_archived(error: &object_store::Error) -> bool {
+    // The library keeps Azure's status 409 as text.
+    let text = error.to_string();
+    refusal(error).is_some_and(|refusal| refusal.code == "InvalidObjectState")
+        || ["BlobArchived", "BlobBeingRehydrated"]
+            .iter()
+            .any(|code| text.contains(&format!("<Code>{code}</Code>")))
+}
+
+/// Whether the service refuses a request in a way that may concern only its object: an ACL, a policy or an encryption key.
+pub(super) fn may_concern_one_object(error: &object_store::Error) -> bool {
+    let is_conflict = matches!(error, object_store::Error::AlreadyExists { .. });
+    is_conflict
+        || refusal(error).is_some_and(|refusal| {
+            matches!(
+                refusal.status,
+                StatusCode::BAD_REQUEST | StatusCode::FORBIDDEN
+            ) && ![
+                "RequestTimeout",
+                "KMS.ThrottlingException",
+                "ThrottlingException",
+            ]
+            .contains(&&*refusal.code)
+        })
 }
 
 fn causes<'a>(error: &'a (dyn Error + 'static)) -> impl Iterator<Item = &'a (dyn Error + 'static)> {
@@ -41,7 +69,7 @@ pub(super) fn failure(bucket: &str, doing: &str, error: &object_store::Error) ->
             }
         },
     };
-    let failure = ConnectorError::new(ErrorKind::Unavailable, message);
+    let failure = ConnectorError::new(failure_kind(error), message);
     // The library's own words hold the whole address; the last ones say why.
     match causes(error).last() {
         Some(last) => failure.with_source(last.to_string()),
@@ -87,11 +115,25 @@ fn refused(bucket: &str, doing: &str, refusal: &Refusal) -> ConnectorError {
         ("SignatureDoesNotMatch" | "AuthenticationFailed", _) => {
             (ErrorKind::Auth, "correct the secret key")
         }
-        ("ExpiredToken" | "TokenRefreshRequired", _) => (ErrorKind::Auth, "give newer credentials"),
+        ("InvalidObjectState", _) => (
+            ErrorKind::Unavailable,
+            "restore the object from its archive tier, or set `on_trouble: skip`",
+        ),
+        (
+            "ExpiredToken"
+            | "TokenRefreshRequired"
+            | "InvalidToken"
+            | "InvalidAuthenticationInfo"
+            | "AuthorizationHeaderMalformed",
+            _,
+        ) => (ErrorKind::Auth, "give newer credentials"),
         (_, StatusCode::NOT_IMPLEMENTED) => (
             ErrorKind::Unavailable,
             "where the service knows no conditional writes, set `conditional_writes: false`",
         ),
+        (_, StatusCode::PROXY_AUTHENTICATION_REQUIRED) => {
+            (ErrorKind::Auth, "correct the credentials in `proxy`")
+        }
         (_, StatusCode::FORBIDDEN | StatusCode::UNAUTHORIZED) => {
             (ErrorKind::Auth, "give the account the right to do this")
         }

@@ -7,6 +7,7 @@
 mod advice;
 pub(super) mod connector;
 mod current;
+mod fetch;
 mod listing;
 #[cfg(feature = "parquet")]
 mod parquet;

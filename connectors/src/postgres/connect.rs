@@ -161,7 +161,8 @@ async fn detour(
         })
         .map_err(|error| {
             let message = format!("connecting to `{}` failed", server.shown());
-            ConnectorError::new(ErrorKind::Unavailable, message).with_source(error)
+            ConnectorError::new(crate::connection::proxy::failure_kind(&error), message)
+                .with_source(error)
         })
 }
 

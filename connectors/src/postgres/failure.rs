@@ -100,8 +100,10 @@ fn fault(code: &str, is_raised: bool, is_inside: bool) -> Fault {
         "21" | "22" | "23" | "44" | "54" => Fault::Row,
         // Connection, transaction state, rights to connect, deadlock and serialization, resources, operator, system.
         "08" | "25" | "28" | "3D" | "40" | "53" | "57" | "58" if !is_raised => Fault::Server,
+        // Serialization failure, deadlock and lock timeout ask for a retry, also where a trigger raises them.
+        _ if matches!(code, "40001" | "40P01" | "55P03") => Fault::Server,
         // A lock that somebody else holds.
-        "55" if matches!(code, "55006" | "55P03") && !is_raised => Fault::Server,
+        "55" if code == "55006" && !is_raised => Fault::Server,
         // Row-level security, unless it is a right that a function inside lacks.
         "42" if code == "42501" && (is_raised || !is_inside) => Fault::Verdict,
         // What else the server itself reports: not supported, missing or wrong objects and rights, objects in the
@@ -207,6 +209,9 @@ mod tests {
         }
         for code in ["P0001", "P0002", "P0004", "45000", "38000", "ABCDE"] {
             assert_eq!(fault(code, true, true), Verdict, "{code}");
+        }
+        for code in ["40001", "40P01", "55P03"] {
+            assert_eq!(fault(code, true, true), Server, "{code}");
         }
         // A right that a trigger's function lacks is no verdict on the row.
         assert_eq!(fault("42501", false, true), Table);

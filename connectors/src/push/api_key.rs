@@ -5,6 +5,8 @@ use hmac::{Hmac, KeyInit, Mac};
 use http::{HeaderMap, header::AUTHORIZATION};
 use sha2::Sha256;
 
+use crate::connection::rotating::RotatingSecret;
+
 /// Header that carries the key, as the Go Hermod spells it. `Authorization: Bearer KEY` does as well.
 const HEADER: &str = "x-api-key";
 
@@ -14,7 +16,7 @@ const SIGNED: &[u8] = b"hermod api key";
 /// What requests must show.
 pub(crate) struct ApiKey {
     /// Signature under the right key: it tells nobody the key, and comparing it takes the same time for all keys.
-    expected: [u8; 32],
+    expected: RotatingSecret<[u8; 32]>,
 }
 
 impl ApiKey {
@@ -33,25 +35,15 @@ impl ApiKey {
     /// # Errors
     /// [`ConnectorError`] if it cannot be resolved or is empty.
     pub(crate) fn open(key: &Secret, path: &str) -> Result<Self, ConnectorError> {
-        let key = key.resolve()?;
-        // An empty key would let everybody in.
-        if key.is_empty() {
-            let message = format!("`api_key` of the source at `{path}` is empty");
-            return Err(ConnectorError::new(ErrorKind::Auth, message));
-        }
-        Self::of(&key)
+        Self::named(key, &format!("`api_key` of the source at `{path}`"))
     }
 
-    /// Takes a key that is resolved, and not empty.
+    /// Resolves a key, which `name` describes in errors.
     ///
     /// # Errors
-    /// [`ConnectorError`] if it cannot be signed with.
-    pub(crate) fn of(key: &str) -> Result<Self, ConnectorError> {
-        let refused = |error| {
-            ConnectorError::new(ErrorKind::Internal, "HMAC refuses the key").with_source(error)
-        };
-        let mac = Hmac::<Sha256>::new_from_slice(key.as_bytes()).map_err(refused)?;
-        let expected = mac.chain_update(SIGNED).finalize().into_bytes().into();
+    /// As [`open`](Self::open).
+    pub(crate) fn named(key: &Secret, name: &str) -> Result<Self, ConnectorError> {
+        let expected = RotatingSecret::open(key, name, signature)?;
         Ok(Self { expected })
     }
 
@@ -83,11 +75,19 @@ impl ApiKey {
     /// Returns whether it is this key.
     pub(crate) fn is_right(&self, key: &[u8]) -> bool {
         Hmac::<Sha256>::new_from_slice(key).is_ok_and(|mac| {
-            mac.chain_update(SIGNED)
-                .verify_slice(&self.expected)
+            let mac = mac.chain_update(SIGNED);
+            self.expected
+                .verify(|expected| mac.clone().verify_slice(expected))
                 .is_ok()
         })
     }
+}
+
+fn signature(key: &str) -> Result<[u8; 32], ConnectorError> {
+    let refused =
+        |error| ConnectorError::new(ErrorKind::Internal, "HMAC refuses the key").with_source(error);
+    let mac = Hmac::<Sha256>::new_from_slice(key.as_bytes()).map_err(refused)?;
+    Ok(mac.chain_update(SIGNED).finalize().into_bytes().into())
 }
 
 /// Returns the token of `Bearer TOKEN`; the scheme's case does not matter.

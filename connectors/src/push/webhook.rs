@@ -6,9 +6,9 @@ use std::time::SystemTime;
 
 use bytes::Bytes;
 use hermod_sdk::{
-    Confirms, ConnectorConfig, ConnectorError, ErrorKind, Locality, Message, Metadata, Payload,
-    Problems, PushConnector, PushProtocol, PushSource, Refusal, RefusalKind, Repeats, Request,
-    Secret, Spec, Stability, Text,
+    Confirms, ConnectorConfig, ConnectorError, Locality, Message, Metadata, Payload, Problems,
+    PushConnector, PushProtocol, PushSource, Refusal, RefusalKind, Repeats, Request, Secret, Spec,
+    Stability, Text,
 };
 use http::{HeaderMap, Method};
 use schemars::JsonSchema;
@@ -17,7 +17,7 @@ use serde_json::{Value, json};
 
 use self::signature::{Distrust, Verifier};
 use crate::{
-    connection::coding::unpack,
+    connection::{coding::unpack, rotating::RotatingSecret},
     push::{self, Body},
     text::key::ordering_key,
 };
@@ -89,7 +89,7 @@ impl ConnectorConfig for WebhookConfig {
 pub struct WebhookSource {
     config: WebhookConfig,
     table: Text,
-    verifier: Option<Verifier>,
+    verifier: Option<RotatingSecret<Verifier>>,
 }
 
 impl WebhookSource {
@@ -98,7 +98,7 @@ impl WebhookSource {
             return Ok(());
         };
         let now = SystemTime::now();
-        let found = match verifier.verify(headers, body, now) {
+        let found = verifier.verify(|verifier| match verifier.verify(headers, body, now) {
             // Signed by its sender, and packed by a proxy on the way.
             Err(Distrust::Wrong) => {
                 let unpacked = unpack(headers, body.clone(), self.config.body_bytes_max);
@@ -108,7 +108,7 @@ impl WebhookSource {
                 })
             }
             other => other,
-        };
+        });
         found.map_err(|distrust| Refusal::new(RefusalKind::Unauthenticated, distrust.to_string()))
     }
 
@@ -176,20 +176,9 @@ impl PushConnector for WebhookSource {
     type Config = WebhookConfig;
 
     fn open(config: Self::Config) -> Result<Self, ConnectorError> {
-        let verifier = match &config.secret {
-            None => None,
-            Some(secret) => {
-                let key = secret.resolve()?;
-                // An empty key would let everybody sign.
-                if key.is_empty() {
-                    return Err(ConnectorError::new(
-                        ErrorKind::Auth,
-                        format!("secret of the webhook `{}` is empty", config.clean_path()),
-                    ));
-                }
-                Some(Verifier::new(&key)?)
-            }
-        };
+        let name = format!("secret of the webhook `{}`", config.clean_path());
+        let open = |secret| RotatingSecret::open(secret, &name, Verifier::new);
+        let verifier = config.secret.as_ref().map(open).transpose()?;
         Ok(Self {
             table: Text::from(config.clean_path()),
             config,

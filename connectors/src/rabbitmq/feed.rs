@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use futures_util::{FutureExt as _, StreamExt as _, stream::BoxStream};
-use hermod_sdk::{ConnectorError, ErrorKind};
+use futures_util::{FutureExt as _, StreamExt as _, TryStreamExt as _, stream::BoxStream};
+use hermod_sdk::{ConnectorError, ErrorKind, fingerprint};
 use lapin::{
     BasicProperties, Channel, message,
     options::{BasicAckOptions, BasicConsumeOptions, BasicQosOptions},
@@ -11,7 +11,12 @@ use lapin::{
 };
 use tokio::time::{Instant, sleep_until, timeout};
 
-use super::{failure, held::Held, link::Link};
+use super::{
+    failure,
+    held::Held,
+    link::Link,
+    sanitizer::{Defect, MESSAGE_ID},
+};
 
 /// While nothing comes, it is looked so often whether the connection is still there.
 const LOOK: Duration = Duration::from_secs(1);
@@ -44,10 +49,18 @@ pub(super) struct Delivery {
     pub(super) redelivered: bool,
     pub(super) properties: BasicProperties,
     pub(super) data: Vec<u8>,
+    /// The parts that could not be read.
+    pub(super) defects: Vec<Defect>,
 }
 
-impl From<message::Delivery> for Delivery {
-    fn from(delivery: message::Delivery) -> Self {
+impl Delivery {
+    fn new(mut delivery: message::Delivery, defects: Vec<Defect>) -> Self {
+        let id = defects.iter().find(|defect| defect.field == MESSAGE_ID);
+        if let Some(id) = id.and_then(|defect| defect.original.as_ref()) {
+            // Different binary ids must stay different.
+            let id = format!("{:016x}", fingerprint(id.as_bytes()));
+            delivery.properties = delivery.properties.with_message_id(id.into());
+        }
         Self {
             tag: delivery.delivery_tag,
             exchange: delivery.exchange,
@@ -55,6 +68,7 @@ impl From<message::Delivery> for Delivery {
             redelivered: delivery.redelivered,
             properties: delivery.properties,
             data: delivery.data,
+            defects,
         }
     }
 }
@@ -88,9 +102,14 @@ impl Feed {
         };
         let consuming = channel.basic_consume(queue.clone(), "".into(), options, arguments);
         let consumer = link.ask(&doing, consuming).await?;
+        let (log, channel_id) = (link.defects.clone(), channel.id());
+        let consumer = consumer.map_ok(move |delivery| {
+            let defects = log.take(channel_id, delivery.delivery_tag);
+            Delivery::new(delivery, defects)
+        });
         Ok(Self {
             channel,
-            consumer: consumer.map(|come| come.map(Delivery::from)).boxed(),
+            consumer: consumer.boxed(),
             queue: queue.clone(),
             look: Instant::now() + LOOK,
         })

@@ -22,8 +22,9 @@ use super::{
     failure,
     held::Held,
     runtime::runtime,
+    sanitizer::{DefectLog, SanitizedStream},
 };
-use crate::connection::wire::{self, Way};
+use crate::connection::wire::{self, Way, Wire};
 
 /// Both sides give signs of life so often, in seconds. One that misses two of them is gone.
 const HEARTBEAT: u16 = 10;
@@ -38,6 +39,7 @@ pub(super) struct Link {
     limit: Duration,
     place: Arc<str>,
     socket: Socket,
+    pub(super) defects: DefectLog,
     _held: watch::Sender<()>,
 }
 
@@ -83,6 +85,8 @@ impl Link {
                 without_tls: NO_TLS,
             };
             let (stream, socket) = wire::open(&way).await?;
+            let defects = DefectLog::default();
+            let stream: Box<dyn Wire> = Box::new(SanitizedStream::new(stream, defects.clone()));
             let hint = if address.is_encrypted { "" } else { WANTS_TLS };
             // The library would connect again by itself: it is given one connection.
             let stream = Mutex::new(Some(stream));
@@ -114,6 +118,7 @@ impl Link {
                 limit: access.limit(),
                 place: place.into(),
                 socket,
+                defects,
                 _held: held,
             })
         })

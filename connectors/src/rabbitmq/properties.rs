@@ -10,13 +10,16 @@ use lapin::{
     types::{AMQPValue, FieldArray, FieldTable, LongString, ShortString},
 };
 
-use super::{feed::Delivery, target::short};
+use super::{feed::Delivery, sanitizer::Defect, target::short};
 
 /// The server writes such a message to its disk.
 const PERSISTENT: u8 = 2;
 
 /// Where a stream's messages say where they stand.
 const OFFSET: &str = "x-stream-offset";
+
+/// Metadata of a dead letter: what its unreadable properties held, one per line.
+const ORIGINAL_VALUES: &str = "amqp_original_values";
 
 /// Headers that the server adds: they tell of a delivery, and not of the message.
 const OWN: [&str; 3] = [OFFSET, "x-delivery-count", "x-acquired-count"];
@@ -141,7 +144,29 @@ pub(super) fn message(delivery: Delivery, id: Text, queue: &str) -> Message {
             message = message.with_header(name.as_str().to_owned(), bytes(value));
         }
     }
+    with_defects(message, &delivery.defects)
+}
+
+/// I13: a delivery with parts that could not be read becomes a dead letter.
+fn with_defects(mut message: Message, defects: &[Defect]) -> Message {
+    let Some(first) = defects.first() else {
+        return message;
+    };
+    let what = match first.original {
+        Some(_) => format!("its {} is not valid UTF-8", first.field),
+        None => "its headers are nested too deeply".to_owned(),
+    };
+    let originals = defects
+        .iter()
+        .filter_map(|defect| Some(format!("{}={}", defect.field, defect.original.as_ref()?)));
     message
+        .metadata
+        .set(ORIGINAL_VALUES, originals.collect::<Vec<_>>().join("\n"));
+    let reason = format!(
+        "message `{}` of `{}` cannot be read: {what}",
+        message.id, message.table
+    );
+    message.with_unreadable(reason)
 }
 
 /// Returns a value as text, or as the bytes that it is.

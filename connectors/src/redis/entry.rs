@@ -8,6 +8,7 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 use serde_json::Map;
 
 use super::protocol::Value;
+use crate::unreadable::escaped;
 
 /// The id of an entry: two numbers, `1700000000000-0`. The first is usually the time in milliseconds.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -99,9 +100,16 @@ impl Entry {
             None => Message::new(id, object(&mut fields)),
         };
         for (name, value) in fields {
-            let name = Text::try_from(name.clone())
-                .unwrap_or_else(|_| String::from_utf8_lossy(&name).into_owned().into());
-            message = message.with_header(name, value);
+            message = if let Ok(name) = Text::try_from(name.clone()) {
+                message.with_header(name, value)
+            } else {
+                let name = escaped(&name);
+                let reason = format!(
+                    "entry `{}` cannot be read: the field name `{name}` is not valid UTF-8",
+                    message.id
+                );
+                message.with_header(name, value).with_unreadable(reason)
+            };
         }
         message.event_time_ms = time;
         message.with_table(stream.clone())
@@ -226,6 +234,20 @@ mod tests {
             id: "1700000000000-3".parse().unwrap(),
             fields: fields.iter().map(pair).collect(),
         }
+    }
+
+    #[test]
+    fn i13_an_invalid_field_name_makes_a_dead_letter_that_names_it() {
+        let mut entry = entry(&[("a", b"1")]);
+        entry
+            .fields
+            .push((Bytes::from_static(b"n\xe9"), Bytes::from_static(b"2")));
+        let message = entry.message(&"orders".into(), "payload");
+        let reason = message.unreadable().unwrap();
+        assert!(
+            reason.contains("orders:1700000000000-3") && reason.contains(r"`n\xe9`"),
+            "{reason}"
+        );
     }
 
     #[test]

@@ -181,12 +181,17 @@ impl Session {
         self.reader.read(&Select { sql, values }, &mut rows).await?;
         for mut line in rows.take().0 {
             let internal = |_| ConnectorError::new(ErrorKind::Internal, "a row is not JSON");
+            let is_unreadable = line.message.unreadable().is_some();
             let row = line.message.payload.value_mut().map_err(internal)?;
             let number = row.as_object_mut().and_then(|row| row.shift_remove(NUMBER));
             let number =
                 number.and_then(|number| number.to_string().trim_matches('"').parse().ok());
             if let Some(fact) = number.and_then(|number: usize| found.get_mut(number)) {
-                *fact = Fact::Found(row.take());
+                *fact = if is_unreadable {
+                    Fact::Refused("a column of its row is not valid UTF-8".to_owned())
+                } else {
+                    Fact::Found(row.take())
+                };
             }
         }
         Ok(found)

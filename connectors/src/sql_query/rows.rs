@@ -29,6 +29,8 @@ pub(crate) struct Rows {
     spots: Vec<Range<usize>>,
     json_nulls: Vec<u16>,
     after: Vec<Option<Mark>>,
+    /// The first column of the current row that is not valid UTF-8.
+    invalid: Option<Text>,
     lines: Vec<Line>,
     bytes: usize,
 }
@@ -69,6 +71,7 @@ impl Rows {
             out: Vec::new(),
             spots: Vec::new(),
             json_nulls: Vec::new(),
+            invalid: None,
             lines: Vec::new(),
             bytes: 0,
         }
@@ -113,6 +116,13 @@ impl Rows {
         self.spots.push(begin..self.out.len());
     }
 
+    /// Notes that the next value is not valid UTF-8, which makes the row a dead letter (I13). Returns false if the column orders the
+    /// rows: no position could be stored after such a row.
+    pub(crate) fn mark_invalid(&mut self, column: &Column) -> bool {
+        self.invalid.get_or_insert_with(|| column.name.clone());
+        !self.order.contains(&self.spots.len())
+    }
+
     /// Ends a row.
     pub(crate) fn end(&mut self) {
         if self.spots.is_empty() {
@@ -126,6 +136,13 @@ impl Rows {
         if !self.json_nulls.is_empty() {
             let row = Row::new(Arc::clone(&self.shape));
             message.set_row(Some(row.with_json_nulls(self.json_nulls.drain(..))));
+        }
+        if let Some(column) = self.invalid.take() {
+            let reason = format!(
+                "row `{}` cannot be read: the column `{column}` is not valid UTF-8",
+                message.id
+            );
+            message = message.with_unreadable(reason);
         }
         self.spots.clear();
         self.bytes += self.out.len();

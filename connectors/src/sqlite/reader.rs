@@ -360,7 +360,15 @@ impl Reader for SqliteReader {
         let mut found = query.fetch(&mut self.connection);
         while let Some(row) = found.try_next().await.map_err(refused)? {
             for (at, column) in self.columns.iter().enumerate() {
-                let value = Kept::of(&row, at).map_err(|error| {
+                let value = Kept::of(&row, at).or_else(|error| {
+                    match row.try_get_unchecked::<&[u8], _>(at) {
+                        Ok(bytes) if rows.mark_invalid(column) => {
+                            Ok(Kept::Text(crate::unreadable::escaped(bytes)))
+                        }
+                        _ => Err(error),
+                    }
+                });
+                let value = value.map_err(|error| {
                     let message = format!("a value of the column `{}` is no text", column.name);
                     ConnectorError::new(ErrorKind::Auth, message)
                         .with_source(error)

@@ -19,11 +19,9 @@ pub(super) struct Event {
     pub(super) has_id: bool,
     /// The last id up to it: behind it the stream begins again.
     pub(super) last_id: String,
+    /// Whether it exceeded the size limit, so that its data was discarded.
+    pub(super) is_too_long: bool,
 }
-
-/// An event is longer than it may be.
-#[derive(Debug, PartialEq, Eq)]
-pub(super) struct TooLong;
 
 /// Finds events, wherever the stream is cut into pieces.
 pub(super) struct Parser {
@@ -33,6 +31,10 @@ pub(super) struct Parser {
     /// Whether the last byte was CR: LF belongs to it.
     is_behind_cr: bool,
     is_begun: bool,
+    /// Whether the rest of the current line is discarded.
+    skips_line: bool,
+    /// Whether the data of the current event is discarded.
+    is_too_long: bool,
     name: Vec<u8>,
     /// Lines of data, each with its end.
     data: Vec<u8>,
@@ -50,6 +52,8 @@ impl Parser {
             line: Vec::new(),
             is_behind_cr: false,
             is_begun: false,
+            skips_line: false,
+            is_too_long: false,
             name: Vec::new(),
             data: Vec::new(),
             has_id: false,
@@ -59,7 +63,7 @@ impl Parser {
     }
 
     /// Takes the next bytes, and returns the events that end in them.
-    pub(super) fn feed(&mut self, mut bytes: &[u8]) -> Result<Vec<Event>, TooLong> {
+    pub(super) fn feed(&mut self, mut bytes: &[u8]) -> Vec<Event> {
         let mut events = Vec::new();
         while !bytes.is_empty() {
             if std::mem::take(&mut self.is_behind_cr) && bytes[0] == b'\n' {
@@ -67,21 +71,35 @@ impl Parser {
                 continue;
             }
             let end = memchr::memchr2(b'\n', b'\r', bytes);
-            self.line
-                .extend_from_slice(&bytes[..end.unwrap_or(bytes.len())]);
-            if self.line.len() + self.data.len() > self.bytes_max {
-                return Err(TooLong);
-            }
+            self.append(&bytes[..end.unwrap_or(bytes.len())]);
             let Some(end) = end else { break };
             self.is_behind_cr = bytes[end] == b'\r';
             bytes = &bytes[end + 1..];
             let line = std::mem::take(&mut self.line);
-            events.extend(self.take(&line));
+            if !std::mem::take(&mut self.skips_line) {
+                events.extend(self.take(&line));
+            }
             // Its room serves the next line.
             self.line = line;
             self.line.clear();
         }
-        Ok(events)
+        events
+    }
+
+    /// Adds to the current line, within the limit (I9). The name and id of an oversized event are still read.
+    fn append(&mut self, part: &[u8]) {
+        if self.skips_line {
+            return;
+        }
+        self.line.extend_from_slice(part);
+        if self.line.len() + self.data.len() > self.bytes_max {
+            self.is_too_long = true;
+            self.data.clear();
+        }
+        if self.line.len() > self.bytes_max {
+            self.skips_line = true;
+            self.line.clear();
+        }
     }
 
     /// Takes a line; an empty one ends an event.
@@ -98,12 +116,17 @@ impl Parser {
         };
         let value = value.strip_prefix(b" ").unwrap_or(value);
         match field {
-            b"data" => {
+            b"data" if !self.is_too_long => {
                 self.data.extend_from_slice(value);
                 self.data.push(b'\n');
             }
             b"event" => self.name = value.to_vec(),
-            b"id" if !value.contains(&0) => {
+            // One with control characters could not be sent back in `Last-Event-ID`.
+            b"id"
+                if !value
+                    .iter()
+                    .any(|byte| byte.is_ascii_control() && *byte != b'\t') =>
+            {
                 self.last_id = String::from_utf8_lossy(value).into_owned();
                 self.has_id = true;
             }
@@ -123,7 +146,10 @@ impl Parser {
             std::mem::take(&mut self.data),
         );
         let has_id = std::mem::take(&mut self.has_id);
-        data.pop()?;
+        let is_too_long = std::mem::take(&mut self.is_too_long);
+        if !is_too_long {
+            data.pop()?;
+        }
         Some(Event {
             name: if name.is_empty() {
                 "message".to_owned()
@@ -133,6 +159,7 @@ impl Parser {
             data: data.into(),
             has_id,
             last_id: self.last_id.clone(),
+            is_too_long,
         })
     }
 }
@@ -145,7 +172,7 @@ mod tests {
 
     fn parse(pieces: &[&[u8]]) -> Vec<Event> {
         let mut parser = Parser::new(String::new(), 1000);
-        let events = pieces.iter().map(|piece| parser.feed(piece).unwrap());
+        let events = pieces.iter().map(|piece| parser.feed(piece));
         events.flatten().collect()
     }
 
@@ -196,17 +223,33 @@ mod tests {
     #[test]
     fn the_time_to_wait_is_a_number_or_nothing() {
         let mut parser = Parser::new(String::new(), 100);
-        parser.feed(b"retry: 250\nretry: soon\nretry:\n").unwrap();
+        parser.feed(b"retry: 250\nretry: soon\nretry:\n");
         assert_eq!(parser.retry, Some(Duration::from_millis(250)));
     }
 
     #[test]
-    fn i9_an_endless_event_is_refused() {
-        let mut parser = Parser::new(String::new(), 100);
-        let mut feed = || (0..20).try_for_each(|_| parser.feed(b"data: 1234\n").map(drop));
-        assert_eq!(feed(), Err(TooLong));
-        let mut parser = Parser::new(String::new(), 100);
-        assert_eq!(parser.feed(&[b'x'; 101]), Err(TooLong));
+    fn i9_an_oversized_event_is_discarded_and_its_neighbours_are_read() {
+        for data in [
+            "data: 1234\n".repeat(200),
+            format!("data: {}\n", "x".repeat(2000)),
+        ] {
+            let stream = format!("data: a\n\n{data}id: 2\n\ndata: c\n\n");
+            for piece in [1, 7, 5000] {
+                let (mut parser, mut events) = (Parser::new(String::new(), 100), Vec::new());
+                for bytes in stream.as_bytes().chunks(piece) {
+                    events.extend(parser.feed(bytes));
+                    assert!(parser.line.len() + parser.data.len() <= 100);
+                }
+                let read: Vec<_> = events
+                    .iter()
+                    .map(|event| (&event.data[..], &*event.last_id, event.is_too_long))
+                    .collect();
+                assert_eq!(
+                    read,
+                    [(&b"a"[..], "", false), (b"", "2", true), (b"c", "2", false)]
+                );
+            }
+        }
     }
 
     proptest! {

@@ -82,13 +82,10 @@ impl SseSinkConfig {
         offer.bytes_max = self.keep_bytes;
         offer.origins.clone_from(&self.allowed_origins);
         if let Some(token) = &self.auth_token {
-            let token = token.resolve()?;
-            // An empty token would let everybody in.
-            if token.is_empty() {
-                let message = format!("`auth_token` of the stream `{}` is empty", self.stream);
-                return Err(ConnectorError::new(ErrorKind::Auth, message));
-            }
-            let right = ApiKey::of(&token)?;
+            let right = ApiKey::named(
+                token,
+                &format!("`auth_token` of the stream `{}`", self.stream),
+            )?;
             offer.admits =
                 Arc::new(move |shown| shown.is_some_and(|shown| right.is_right(shown.as_bytes())));
         }

@@ -37,6 +37,8 @@ const RETRY: Duration = Duration::from_secs(1);
 const RETRY_MAX: Duration = Duration::from_hours(1);
 /// How much of a refusal is read.
 const REFUSAL_BYTES_MAX: usize = 64 << 10;
+/// How long the response headers may take, beyond connecting, unless `idle_timeout_ms` is set.
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(20);
 /// How long a check waits for an event to look at.
 const LOOK: Duration = Duration::from_secs(3);
 /// What people are told where nothing can be asked for again.
@@ -109,6 +111,20 @@ impl Listener {
 
     /// Opens the stream behind the last event; nothing where the service says that there is none any more.
     async fn connect(&self) -> Result<Option<Response>, ConnectorError> {
+        // Some services send their response headers only with the first event or keep-alive.
+        let limit = self
+            .config
+            .idle_timeout_ms
+            .map_or(RESPONSE_TIMEOUT, Duration::from_millis)
+            + Duration::from_millis(self.config.access.connect_timeout_ms);
+        timeout(limit, self.request()).await.unwrap_or_else(|_| {
+            let message = format!("`{}` did not respond within {} ms", shown(&self.url), limit.as_millis());
+            Err(ConnectorError::new(ErrorKind::Unavailable, message)
+                .with_mend("if the service responds only with its first event, set `idle_timeout_ms` above the longest gap between events"))
+        })
+    }
+
+    async fn request(&self) -> Result<Option<Response>, ConnectorError> {
         let mut request = self.client.get(self.url.clone());
         if !self.place.last_id.is_empty() {
             let id = HeaderValue::from_bytes(self.place.last_id.as_bytes());
@@ -150,7 +166,8 @@ impl Listener {
 
     fn lost(&self, error: reqwest::Error) -> ConnectorError {
         let message = format!("no stream from `{}`", shown(&self.url));
-        ConnectorError::new(ErrorKind::Unavailable, message).with_source(why(error))
+        ConnectorError::new(crate::connection::proxy::failure_kind(&error), message)
+            .with_source(why(error))
     }
 
     async fn run(mut self, outlet: Outlet<SsePosition>) {
@@ -189,11 +206,7 @@ impl Listener {
             let Ok(Some(bytes)) = next else {
                 return Ok(End::Closed);
             };
-            let events = parser.feed(&bytes).map_err(|_| {
-                let limit = self.config.event_bytes_max;
-                let message = format!("an event is longer than {limit} bytes");
-                ConnectorError::new(ErrorKind::Auth, message).with_mend("raise `event_bytes_max`")
-            })?;
+            let events = parser.feed(&bytes);
             if let Some(retry) = parser.retry {
                 self.retry = retry.min(RETRY_MAX);
             }
@@ -226,7 +239,15 @@ impl Listener {
         } else {
             format!("{}:{}", self.opening, self.place.number)
         };
-        let mut message = Message::new(id, event.data).with_table(self.table.clone());
+        let mut message = if event.is_too_long {
+            let limit = self.config.event_bytes_max;
+            let reason = format!(
+                "event `{id}` is longer than {limit} bytes and was discarded; raise `event_bytes_max`"
+            );
+            crate::unreadable::placeholder(id, self.table.clone(), reason)
+        } else {
+            Message::new(id, event.data).with_table(self.table.clone())
+        };
         message.metadata.set("sse_event", event.name);
         if event.has_id {
             message.metadata.set("sse_id", event.last_id);

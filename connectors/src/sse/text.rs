@@ -51,7 +51,7 @@ mod tests {
     /// What a reader makes of an event.
     fn read(data: &[u8]) -> (String, Bytes) {
         let mut parser = Parser::new(String::new(), usize::MAX);
-        let mut events = parser.feed(&event(data).unwrap()).unwrap();
+        let mut events = parser.feed(&event(data).unwrap());
         assert_eq!(events.len(), 1);
         let event = events.remove(0);
         (event.name, event.data)

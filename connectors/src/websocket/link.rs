@@ -6,7 +6,7 @@ use bytes::Bytes;
 use futures_util::{SinkExt as _, StreamExt as _};
 use hermod_sdk::{ConnectorError, ErrorKind};
 use http::{HeaderValue, Request, Uri};
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout, timeout_at};
 use tokio_tungstenite::{
     WebSocketStream, client_async_with_config,
     tungstenite::{
@@ -34,6 +34,8 @@ pub(super) struct Link {
     place: String,
     heartbeat: Duration,
     credentials: Credentials,
+    /// What was wrong with the incoming message that ended the connection, if one did.
+    pub(super) unreadable: Option<String>,
 }
 
 impl Link {
@@ -79,6 +81,7 @@ impl Link {
             place,
             heartbeat: access.heartbeat(),
             credentials: headers.credentials,
+            unreadable: None,
         })
     }
 
@@ -95,7 +98,20 @@ impl Link {
                 }
                 Ok(Some(Ok(Message::Close(farewell)))) => return Err(self.closed(farewell)),
                 Ok(Some(Ok(message))) => return Ok(message),
-                Ok(Some(Err(error))) => return Err(self.lost(error)),
+                Ok(Some(Err(error))) => {
+                    self.unreadable = match &error {
+                        Error::Capacity(CapacityError::MessageTooLong { max_size, .. }) => {
+                            Some(format!(
+                                "it is longer than {max_size} bytes; raise `max_message_bytes`"
+                            ))
+                        }
+                        Error::Utf8(_) => {
+                            Some("it is a text message that is not valid UTF-8".to_owned())
+                        }
+                        _ => None,
+                    };
+                    return Err(self.lost(error));
+                }
                 Ok(None) => return Err(self.closed(None)),
                 Err(_) if is_asked => return Err(self.silent()),
                 Err(_) => {
@@ -126,8 +142,10 @@ impl Link {
         const QUESTION: &[u8] = b"settled";
         self.send(Message::Ping(Bytes::from_static(QUESTION)))
             .await?;
+        // One deadline for all: a peer that keeps talking need not be reading.
+        let deadline = Instant::now() + self.heartbeat;
         loop {
-            let next = timeout(self.heartbeat, self.stream.next()).await;
+            let next = timeout_at(deadline, self.stream.next()).await;
             match next.map_err(|_| self.silent())? {
                 Some(Ok(Message::Pong(answer))) if answer == QUESTION => return Ok(()),
                 Some(Ok(Message::Close(farewell))) => return Err(self.closed(farewell)),

@@ -119,15 +119,27 @@ impl Listener {
                 },
             }
         };
+        // I13: the protocol ends the connection at such a message. A dead letter records that it was lost.
+        if let Some(what) = self.link.unreadable.take() {
+            let id = self.next_id();
+            let reason = format!("message `{id}` cannot be read: {what}");
+            waiting.push(
+                crate::unreadable::placeholder(id, self.table.clone(), reason),
+                self.place,
+            );
+        }
         outlet.give(waiting).await;
         outlet.end(Err(error)).await;
     }
 
     fn take(&mut self, message: tungstenite::Message) -> Message {
+        Message::new(self.next_id(), message.into_data()).with_table(self.table.clone())
+    }
+
+    fn next_id(&mut self) -> String {
         self.place.number += 1;
         let WebSocketPosition { since_us, number } = self.place;
-        let id = format!("{}:{since_us}.{number}", self.name);
-        Message::new(id, message.into_data()).with_table(self.table.clone())
+        format!("{}:{since_us}.{number}", self.name)
     }
 }
 

@@ -13,6 +13,9 @@ use hermod_testkit::{FakeMongodb, MongodbCommand};
 /// Events that are given out at a time.
 const PART: usize = 3;
 
+/// Text that is sent with the byte 0xE9, which is not valid UTF-8, in place of its last character.
+pub(super) const NOT_UTF8: &str = "Latin1-X";
+
 enum Cursor {
     Documents(Vec<Document>),
     /// Changes from this number on.
@@ -62,7 +65,11 @@ impl ReplicaSet {
         let shared = Arc::clone(&state);
         let server = FakeMongodb::start(move |command| {
             let answer = answer(&shared, command)?;
-            Some(RawDocumentBuf::try_from(answer).unwrap().into_bytes())
+            let mut bytes = RawDocumentBuf::try_from(answer).unwrap().into_bytes();
+            while let Some(at) = memchr::memmem::find(&bytes, NOT_UTF8.as_bytes()) {
+                bytes[at + NOT_UTF8.len() - 1] = 0xe9;
+            }
+            Some(bytes)
         });
         Self { server, state }
     }

@@ -10,7 +10,7 @@ use hermod_sdk::{
 use serde_json::{Value, json};
 use tokio::time::timeout;
 
-use super::replica_set::{ReplicaSet, token};
+use super::replica_set::{NOT_UTF8, ReplicaSet, token};
 
 const LIMIT: ReadLimit = ReadLimit {
     messages: 1000,
@@ -307,4 +307,36 @@ async fn recorded_images_are_asked_for_and_given() {
         stream.get_str("fullDocumentBeforeChange").unwrap(),
         "required"
     );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn i13_invalid_utf8_makes_one_dead_letter_in_the_snapshot_and_in_the_change_stream() {
+    let server = ReplicaSet::start();
+    let insert = |first: i64| {
+        server.put(doc! {"_id": first});
+        server.put(doc! {"_id": first + 1, "user": {"name": NOT_UTF8}});
+        server.put(doc! {NOT_UTF8: 1, "_id": first + 2});
+        server.put(doc! {"_id": first + 3});
+    };
+    insert(10);
+    let factory = reading(&server, &json!({}));
+    let mut source = open(&*factory, None).await;
+    let (snapshot, _) = read(&mut *source, 4).await;
+    insert(20);
+    let (changes, position) = read(&mut *source, 4).await;
+    for (messages, first) in [(snapshot, 10), (changes, 20)] {
+        let reason = |at: usize| messages[at].unreadable().map(ToString::to_string);
+        assert_eq!((reason(0), reason(3)), (None, None));
+        for (at, field) in [(1, "user.name` is"), (2, r"Latin1-\xe9` is")] {
+            let reason = reason(at).unwrap();
+            let document = format!("document `{}` of `orders`", first + at);
+            assert!(
+                reason.contains(&document) && reason.contains(field),
+                "{reason}"
+            );
+        }
+    }
+    server.put(doc! {"_id": 30_i64});
+    let (next, _) = read(&mut *open(&*factory, Some(position)).await, 1).await;
+    assert_eq!(next[0].payload.bytes(), r#"{"_id":30}"#);
 }

@@ -135,7 +135,7 @@ async fn case_m5_topics_that_are_no_longer_wanted_do_not_come() {
 
 #[tokio::test]
 async fn case_m6_the_check_says_what_mosquitto_drops() {
-    let server = Mosquitto::start_with("max_queued_messages 1000");
+    let server = Mosquitto::start();
     let topic = name("away");
     let config = with(&server, &json!({"topics": [topic], "client_id": topic}));
     let findings = source(&config).check().await.unwrap();
@@ -148,8 +148,12 @@ async fn case_m6_the_check_says_what_mosquitto_drops() {
     let lines: Vec<_> = numbers.map(|number| number.to_string()).collect();
     server.publish(&["-t", &topic, "-q", "1"], &lines.join("\n"));
     let mut reader = Reader::open(&config, position).await;
-    assert!(reader.payloads(1000).await == lines[..1000]);
-    reader.acknowledge().await;
+    let mut read = Vec::new();
+    while read.len() < 1000 {
+        read.extend(reader.payloads(1).await);
+        reader.acknowledge().await;
+    }
+    assert!(read == lines[..1000]);
     server.publish(&["-t", &topic, "-q", "1"], "later");
     assert_eq!(reader.payloads(1).await, ["later"]);
 }
@@ -198,4 +202,53 @@ async fn case_m7_what_a_server_confirms_and_throws_away_is_caught_before() {
         .iter()
         .any(|found| found.text.contains("confirms also what it refuses"));
     assert!(found, "{findings:?}");
+}
+
+/// Mosquitto acknowledges and drops QoS 2 messages of an MQTT 3.1.1 client beyond its in-flight limit.
+#[tokio::test]
+async fn i3_a_burst_arrives_whole_whatever_the_in_flight_limit_of_the_broker() {
+    let strict = Mosquitto::start_with("max_inflight_messages 3");
+    for (server, count) in [(Mosquitto::shared(), 300), (&strict, 30)] {
+        for (version, qos) in VERSIONS
+            .into_iter()
+            .flat_map(|version| [(version, 1), (version, 2)])
+        {
+            let topic = name("burst");
+            let listener = ["-i", &topic, "-c", "-q", "1", "-t", &topic];
+            server.subscribe(&[&listener[..], &["-E"]].concat());
+            let sent: Vec<String> = (0..count).map(|n: u32| n.to_string()).collect();
+            let messages = sent.iter().map(|n| Message::new(n.clone(), n.clone()));
+            let config = json!({"topic": topic, "version": version, "qos": qos});
+            let mut out = open_sink(&with(server, &config)).await;
+            let outcomes = write(&mut *out, &batch(messages)).await;
+            assert!(outcomes.iter().all(|outcome| *outcome == Outcome::Written));
+            server.publish(&["-t", &topic, "-q", "1"], "end");
+            assert_eq!(
+                server.listen(&listener, "end"),
+                sent,
+                "{version}, QoS {qos}"
+            );
+        }
+    }
+}
+
+#[tokio::test]
+async fn a_burst_is_read_whole_and_in_order_from_a_stock_broker() {
+    let server = Mosquitto::shared();
+    for (version, qos) in VERSIONS
+        .into_iter()
+        .flat_map(|version| [(version, 1), (version, 2)])
+    {
+        let topic = name("burst");
+        let config = json!({"topics": [topic], "client_id": topic, "version": version, "qos": qos});
+        let mut reader = Reader::open(&with(server, &config), None).await;
+        let sent: Vec<String> = (0..300).map(|n| n.to_string()).collect();
+        server.publish(&["-t", &topic, "-q", "2"], &sent.join("\n"));
+        let mut read = Vec::new();
+        while read.len() < sent.len() {
+            read.extend(reader.read().await.unwrap().iter().map(payload));
+            reader.acknowledge().await;
+        }
+        assert_eq!(read, sent, "{version}, QoS {qos}");
+    }
 }

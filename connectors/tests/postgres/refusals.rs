@@ -198,3 +198,18 @@ async fn a_row_without_a_partition_is_refused() {
     assert_eq!(deliver(&mut sink, 1).await, ["c"]);
     assert_eq!(rows(&table), "a=1 b=1 d=1 e=1");
 }
+
+#[tokio::test]
+async fn a_transient_state_that_a_trigger_raises_rejects_no_row() {
+    for state in ["40001", "40P01", "55P03"] {
+        let table = format!("{}.t", schema());
+        let mut sink = open(&config(shared(), &table, json!({}))).await;
+        let body = format!(
+            "IF NEW.id = 'b' THEN RAISE EXCEPTION 'again' USING ERRCODE = '{state}'; END IF;"
+        );
+        on_insert(shared(), &table, "ROW", &body);
+        let messages = ["a", "b", "c"].map(|id| message(id, "1"));
+        let error = sink.write(&batch(1, messages)).await.unwrap_err();
+        assert_eq!(error.kind(), ErrorKind::Unavailable, "{state}");
+    }
+}

@@ -168,7 +168,7 @@ async fn case_file11_an_object_that_is_deleted_before_it_is_read_holds_nothing_b
     };
     assert_eq!(reader.batch(limit).await.unwrap().unwrap().len(), 1);
     server.delete(&bucket, "1");
-    assert_eq!(reader.payloads(1).await, ["2"]);
+    assert_eq!(reader.payloads(2).await, ["!1", "2"]);
 }
 
 /// Plays S3 for one object: how a write is answered, and what is there afterwards.

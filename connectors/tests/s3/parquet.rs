@@ -91,10 +91,52 @@ async fn a_file_is_entered_in_its_middle() {
 async fn what_is_no_parquet_file_stops_the_source_with_its_name() {
     let bucket = bucket();
     S3::shared().put(&bucket, "a.parquet", b"{\"n\":1}\n");
-    let mut reader = Reader::open(&reading(&bucket), None).await;
+    let mut config = reading(&bucket);
+    config["on_trouble"] = "stop".into();
+    let mut reader = Reader::open(&config, None).await;
     let report = reader.batch(super::LIMIT).await.unwrap_err().report();
     assert!(
-        report.contains("`a.parquet` is no Parquet file"),
+        report.contains("`a.parquet` cannot be read as Parquet"),
         "{report}"
     );
+}
+
+/// Returns a file with one column of 12 bytes, and one row.
+fn file_with(annotation: &str) -> Vec<u8> {
+    use parquet::{
+        data_type::FixedLenByteArrayType, file::writer::SerializedFileWriter,
+        schema::parser::parse_message_type,
+    };
+
+    let schema = format!("message m {{ required fixed_len_byte_array(12) took {annotation}; }}");
+    let schema = parse_message_type(&schema).unwrap().into();
+    let mut writer =
+        SerializedFileWriter::new(Vec::new(), schema, std::sync::Arc::default()).unwrap();
+    let mut group = writer.next_row_group().unwrap();
+    let mut column = group.next_column().unwrap().unwrap();
+    column
+        .typed::<FixedLenByteArrayType>()
+        .write_batch(&[vec![0; 12].into()], None, None)
+        .unwrap();
+    column.close().unwrap();
+    group.close().unwrap();
+    writer.into_inner().unwrap()
+}
+
+#[tokio::test]
+async fn i13_an_unsupported_or_oversized_file_is_one_dead_letter() {
+    let (server, bucket) = (S3::shared(), bucket());
+    server.put(&bucket, "1", &file_with("(INTERVAL)"));
+    // The header of the first page claims 2 GiB.
+    let mut bomb = file_with("");
+    bomb[7..12].copy_from_slice(&[0xfe, 0xff, 0xff, 0xff, 0x0f]);
+    server.put(&bucket, "2", &bomb);
+    server.put(&bucket, "3", &file_with(""));
+    let mut reader = Reader::open(&reading(&bucket), None).await;
+    for cause in ["`took` has the type INTERVAL", "more than 512 MiB"] {
+        let batch = reader.batch(super::LIMIT).await.unwrap().unwrap();
+        let reason = batch[0].unreadable().unwrap();
+        assert!(reason.contains(cause), "{reason}");
+    }
+    assert_eq!(reader.rest().await, [r#"{"took":"AAAAAAAAAAAAAAAA"}"#]);
 }

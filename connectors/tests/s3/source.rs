@@ -74,7 +74,7 @@ async fn an_object_that_cannot_be_read_stops_the_source_or_is_left_out() {
     damaged.truncate(damaged.len() - 6);
     server.put(&bucket, "2.json.gz", &damaged);
     server.put(&bucket, "3.json", b"{\"n\":3}\n");
-    let config = once(&bucket, &json!({"order": "name"}));
+    let config = once(&bucket, &json!({"order": "name", "on_trouble": "stop"}));
     let mut reader = Reader::open(&config, None).await;
     // What stands before the damage is whole.
     assert_eq!(reader.payloads(2).await, ["{\"n\":1}", "{\"n\":2}"]);
@@ -88,7 +88,7 @@ async fn an_object_that_cannot_be_read_stops_the_source_or_is_left_out() {
 
     let config = once(&bucket, &json!({"order": "name", "on_trouble": "skip"}));
     let mut reader = Reader::open(&config, reader.position).await;
-    assert_eq!(reader.rest().await, ["{\"n\":3}"]);
+    assert_eq!(reader.rest().await, ["!2.json.gz", "{\"n\":3}"]);
     let warning = reader.source.report().warning.unwrap();
     assert!(warning.contains("`2.json.gz`"), "{warning}");
 }

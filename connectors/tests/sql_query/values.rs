@@ -104,3 +104,23 @@ async fn rows_of_a_file_are_what_is_kept_there() {
         r#"9007199254740993|12.5|0.1|é"|\x00ff|2026-12-20 10:00:00|t|7"#
     );
 }
+
+#[tokio::test]
+async fn i13_sqlite_text_that_is_not_utf8_makes_one_dead_letter() {
+    let folder = tempfile::tempdir().unwrap();
+    let file = folder.path().join("people.db");
+    sqlite(
+        &file,
+        "CREATE TABLE t (id INTEGER PRIMARY KEY, name TEXT); INSERT INTO t VALUES (1, 'a'), (2, CAST(x'52e9' AS TEXT)), (3, 'c')",
+    );
+    let mut source = open(&config(&address_of(&file), json!({"table": "t"}))).await;
+    let messages = read(&mut source, 3).await;
+    let reasons: Vec<_> = messages[..3].iter().map(Message::unreadable).collect();
+    let [None, Some(reason), None] = reasons[..] else {
+        panic!("{reasons:?}");
+    };
+    assert!(
+        reason.contains("`t:2") && reason.contains("`name`"),
+        "{reason}"
+    );
+}

@@ -22,6 +22,7 @@ fn failed(status: u16, kind: &str, reason: &str) -> String {
 /// Status, type and reason of items as OpenSearch 2.19 writes them, and what the outcome says.
 const FOR_NOW: &str = "
 429|rejected_execution_exception|rejected execution of coordinating operation|no more at the moment
+408|timeout_exception|timed out|no more at the moment
 503|unavailable_shards_exception|[i][0] primary shard is not active|no more at the moment
 429|cluster_block_exception|index [i] blocked by: [TOO_MANY_REQUESTS/12/disk usage exceeded flood-stage watermark]|disk is full
 403|cluster_block_exception|index [i] blocked by: [FORBIDDEN/8/index write (api)];|blocked

@@ -367,11 +367,31 @@ impl Place {
         };
         for entry in entries {
             let entry = entry.map_err(failed)?;
-            if entry.file_name().to_str().is_some_and(&wanted) {
-                paths.push(entry.path());
+            let name = entry.file_name();
+            match name.to_str() {
+                Some(name) if wanted(name) => paths.push(entry.path()),
+                None if wanted(&name.to_string_lossy()) => warn_of_invalid_name(&entry.path()),
+                _ => {}
             }
         }
         Ok(paths)
+    }
+}
+
+/// Logs once for each file that it is not read: positions hold file names as text.
+fn warn_of_invalid_name(path: &Path) {
+    const REMEMBERED_MAX: usize = 1000;
+    static WARNED: std::sync::Mutex<Vec<PathBuf>> = std::sync::Mutex::new(Vec::new());
+    let mut warned = WARNED
+        .lock()
+        .unwrap_or_else(std::sync::PoisonError::into_inner);
+    if warned.len() < REMEMBERED_MAX && !warned.iter().any(|known| known == path) {
+        warned.push(path.to_owned());
+        let file = crate::unreadable::escaped(path.as_os_str().as_encoded_bytes());
+        tracing::warn!(
+            file,
+            "a file is not read because its name is not valid UTF-8; rename it"
+        );
     }
 }
 

@@ -217,3 +217,37 @@ fn a_redirect_names_its_target_without_its_query() {
     assert!(text.contains("`https://elsewhere.example/new`"), "{text}");
     assert!(!text.contains("hunter2") && !text.contains("pw"), "{text}");
 }
+
+#[test]
+fn throttling_and_expired_credentials_never_reject_a_message() {
+    for (status, body, kind) in [
+        (
+            400,
+            r#"{"__type":"ThrottlingException"}"#,
+            ErrorKind::Throttled,
+        ),
+        (
+            400,
+            r#"{"__type":"ExpiredTokenException"}"#,
+            ErrorKind::Auth,
+        ),
+        (400, r#"{"error":"invalid_token"}"#, ErrorKind::Auth),
+        (409, "deadlock detected", ErrorKind::Unavailable),
+        (499, "", ErrorKind::Unavailable),
+        (400, r#"{"error":"invalid_timeout"}"#, ErrorKind::Rejected),
+        (
+            400,
+            r#"{"error":"the throttle field is missing"}"#,
+            ErrorKind::Rejected,
+        ),
+    ] {
+        assert_eq!(
+            answer(status, body).kind(Own::default()),
+            Some(kind),
+            "{body}"
+        );
+    }
+    let slack = answer(200, r#"{"ok":false,"error":"invalid_auth"}"#);
+    let error = slack.results(&[&Message::new("1", "{}")]).unwrap_err();
+    assert_eq!(error.kind(), ErrorKind::Auth);
+}

@@ -173,7 +173,8 @@ impl Asker {
         };
         let failed = |error: reqwest::Error| {
             let message = format!("`{}` cannot be reached", shown(&ask.url));
-            ConnectorError::new(ErrorKind::Unavailable, message).with_source(why(error))
+            ConnectorError::new(crate::connection::proxy::failure_kind(&error), message)
+                .with_source(why(error))
         };
         let mut response = request.send().await.map_err(failed)?;
         let status = response.status();

@@ -465,6 +465,7 @@ impl Look {
             mark,
             number,
             payload,
+            unreadable,
         } = record;
         let table = &self.table;
         let text = match (&id, &mark) {
@@ -478,6 +479,9 @@ impl Look {
             }
         };
         let mut message = Message::new(text, payload).with_table(table.clone());
+        if let Some(reason) = unreadable {
+            message = message.with_unreadable(reason);
+        }
         if let Some(id) = id {
             message = message
                 .with_operation(Operation::Snapshot)

@@ -360,6 +360,7 @@ mod tests {
                 lists[0].clone()
             };
             let record = |number: &u64| Record {
+                unreadable: None,
                 payload: "".into(),
                 id: None,
                 mark: None,

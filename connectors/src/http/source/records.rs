@@ -23,6 +23,8 @@ pub(super) struct Record {
     pub(super) mark: Option<Mark>,
     /// Stands for it, in this state where it can change.
     pub(super) number: u64,
+    /// Why it is a dead letter, if it is one.
+    pub(super) unreadable: Option<String>,
 }
 
 /// The records of an answer.
@@ -45,24 +47,30 @@ pub(super) fn read(config: &HttpSourceConfig, body: &Bytes) -> Result<Page, Conn
             id: None,
             mark: None,
             number: fingerprint(body),
+            unreadable: None,
         }])),
         HttpFormat::Ndjson => {
             let lines = body.split(|byte| *byte == b'\n');
             let lines = lines.filter(|line| !line.trim_ascii().is_empty());
             let records = lines.map(|line| {
-                let value = parse_json(line).map_err(|error| not_json(line, &error))?;
+                let value = parse_json(line).map_err(|error| not_json(line, &error));
                 let text = body.slice_ref(line.trim_ascii());
-                record(config, &value, text)
+                (
+                    text.clone(),
+                    value.and_then(|value| record(config, &value, text)),
+                )
             });
-            Ok(whole(records.collect::<Result<_, _>>()?))
+            Ok(whole(isolate(records.collect())?))
         }
         HttpFormat::Json => {
             let document = parse_json(body).map_err(|error| not_json(body, &error))?;
             let records = match list(config, &document)? {
                 Some(items) => {
-                    let each = items.iter();
-                    each.map(|item| record(config, item, item.to_string().into()))
-                        .collect::<Result<_, _>>()?
+                    let each = items.iter().map(|item| {
+                        let text = Bytes::from(item.to_string());
+                        (text.clone(), record(config, item, text))
+                    });
+                    isolate(each.collect())?
                 }
                 None => vec![record(config, &document, body.clone())?],
             };
@@ -163,7 +171,37 @@ fn record(config: &HttpSourceConfig, value: &Value, text: Bytes) -> Result<Recor
         id,
         mark,
         number,
+        unreadable: None,
     })
+}
+
+/// Turns the records of a page that cannot be read into dead letters (I13).
+///
+/// # Errors
+/// If none can be read, which points at the configuration, or if the last one is cut off.
+fn isolate(
+    results: Vec<(Bytes, Result<Record, ConnectorError>)>,
+) -> Result<Vec<Record>, ConnectorError> {
+    let is_cut =
+        matches!(results.last(), Some((_, Err(error))) if error.kind() == ErrorKind::Unavailable);
+    let is_local = !is_cut && results.iter().any(|(_, result)| result.is_ok());
+    let records =
+        results
+            .into_iter()
+            .zip(1..)
+            .map(|((text, result), nth): (_, usize)| match result {
+                Err(error) if is_local => Ok(Record {
+                    number: fingerprint(&text),
+                    payload: text.into(),
+                    id: None,
+                    mark: None,
+                    unreadable: Some(format!(
+                        "record {nth} of a response cannot be read: {error}"
+                    )),
+                }),
+                result => result,
+            });
+    records.collect()
 }
 
 fn not_json(body: &[u8], error: &serde_json::Error) -> ConnectorError {
@@ -223,6 +261,25 @@ mod tests {
             page(&json!({"format": "raw"}), "a;b\n1;2").unwrap(),
             ["a;b\n1;2"]
         );
+    }
+
+    #[test]
+    fn i13_a_bad_record_among_good_ones_is_a_dead_letter() {
+        let config = json!({"url": "http://a", "format": "ndjson", "id": "id"});
+        let config = serde_json::from_value(config).unwrap();
+        let unreadable = |body: &'static [u8]| {
+            let records = read(&config, &Bytes::from_static(body)).ok()?.records;
+            Some(
+                records
+                    .iter()
+                    .map(|record| record.unreadable.is_some())
+                    .collect::<Vec<_>>(),
+            )
+        };
+        let mixed = unreadable(b"{\"id\":1}\n{\"id\":\"\xe9\"}\n{}\n{\"id\":4}\n");
+        assert_eq!(mixed, Some(vec![false, true, true, false]));
+        assert_eq!(unreadable(b"{}\n{}\n"), None);
+        assert_eq!(unreadable(b"{\"id\":1}\n{\"id\""), None);
     }
 
     #[test]

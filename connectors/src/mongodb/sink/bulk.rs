@@ -257,6 +257,10 @@ impl Work<'_, '_> {
         if refusal.is_passing() {
             return Ok(retry(collection, refusal));
         }
+        // Missing rights concern every document.
+        if matches!(refusal.code, 13 | 18 | 391 | 8000) {
+            return Err(refusal.error(&format!("writing to `{collection}`")));
+        }
         let mend = match refusal.code {
             // DocumentValidationFailure, ShardKeyNotFound.
             121 => "; the collection's `validator` says what documents must have",

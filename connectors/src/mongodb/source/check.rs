@@ -89,8 +89,8 @@ pub(super) async fn sample(
         .await?;
     let mut maker = Maker::new(config.extended_json);
     let origin = (&*link.database, collection);
-    found
+    Ok(found
         .iter()
         .map(|document| maker.copied(origin, document))
-        .collect()
+        .collect())
 }

@@ -5,9 +5,10 @@
 use std::{collections::HashMap, sync::Arc};
 
 use bson::raw::{RawBsonRef, RawDocument};
-use hermod_sdk::{Column, ConnectorError, ErrorKind, Message, Operation, Row, Shape};
+use hermod_sdk::{Column, ConnectorError, ErrorKind, Message, Operation, Row, Shape, fingerprint};
 use serde_json::{Value, json};
 
+use super::repair::repair;
 use crate::mongodb::{
     failure::number,
     spelled::{Spelling, column, id_column, json as spelled, object, text},
@@ -51,8 +52,32 @@ impl Maker {
         }
     }
 
-    /// Makes the message of a document that is copied.
-    pub(super) fn copied(
+    /// Makes the message of a document in a snapshot, or its dead letter (I13).
+    pub(super) fn copied(&mut self, origin: (&str, &str), document: &RawDocument) -> Message {
+        self.copied_exactly(origin, document)
+            .unwrap_or_else(|error| {
+                let repaired = repair(document).and_then(|repaired| {
+                    let message = self.copied_exactly(origin, &repaired.document).ok()?;
+                    Some(with_defect(message, &repaired.defect))
+                });
+                repaired.unwrap_or_else(|| malformed(origin.1, document, &error))
+            })
+    }
+
+    /// Makes the message of a change event, or its dead letter (I13).
+    pub(super) fn changed(&mut self, collection: &str, event: &RawDocument) -> Event {
+        self.changed_exactly(event).unwrap_or_else(|error| {
+            let repaired =
+                repair(event).and_then(|repaired| match self.changed_exactly(&repaired.document) {
+                    Ok(Event::Message(message)) => Some(with_defect(*message, &repaired.defect)),
+                    _ => None,
+                });
+            let message = repaired.unwrap_or_else(|| malformed(collection, event, &error));
+            Event::Message(Box::new(message))
+        })
+    }
+
+    fn copied_exactly(
         &mut self,
         (database, collection): (&str, &str),
         document: &RawDocument,
@@ -69,8 +94,7 @@ impl Maker {
         Ok(message)
     }
 
-    /// Makes the message of a change.
-    pub(super) fn changed(&mut self, event: &RawDocument) -> Result<Event, ConnectorError> {
+    fn changed_exactly(&mut self, event: &RawDocument) -> Result<Event, ConnectorError> {
         let kind = event.get_str("operationType").map_err(unreadable)?;
         let operation = match kind {
             "insert" => Operation::Create,
@@ -156,6 +180,33 @@ impl Maker {
     }
 }
 
+/// Marks the message of a repaired document.
+fn with_defect(message: Message, defect: &str) -> Message {
+    let id = String::from_utf8_lossy(message.key.as_deref().unwrap_or_default());
+    let reason = format!(
+        "document `{id}` of `{}` cannot be read: {defect}",
+        message.table
+    );
+    message.with_unreadable(reason)
+}
+
+/// Returns the dead letter of a document or event that cannot be repaired. Its payload is the BSON.
+fn malformed(collection: &str, document: &RawDocument, error: &ConnectorError) -> Message {
+    let key = document.get_document("documentKey").unwrap_or(document);
+    let id = key.get("_id").ok().flatten().and_then(|id| text(id).ok());
+    let named = id.map_or_else(|| "a document".to_owned(), |id| format!("document `{id}`"));
+    let bytes = document.as_bytes();
+    Message::new(
+        format!("{collection}/{:016x}", fingerprint(bytes)),
+        bytes.to_vec(),
+    )
+    .with_table(collection)
+    .with_unreadable(format!(
+        "{named} of `{collection}` cannot be read: {}",
+        error.report()
+    ))
+}
+
 /// Returns when a change happened: newer servers know it to the millisecond.
 fn time_ms(event: &RawDocument) -> Option<i64> {
     if let Ok(time) = event.get_datetime("wallTime") {
@@ -172,11 +223,11 @@ pub(super) fn fragment(event: &RawDocument) -> Option<(i64, i64)> {
 }
 
 fn missing(what: &str) -> ConnectorError {
-    let message = format!("the server's answer has no {what}");
+    let message = format!("it has no {what}");
     ConnectorError::new(ErrorKind::Unavailable, message)
 }
 
 fn unreadable(error: bson::error::Error) -> ConnectorError {
-    let message = "a document of the server's answer cannot be read";
+    let message = "it is not valid BSON";
     ConnectorError::new(ErrorKind::Unavailable, message).with_source(error)
 }

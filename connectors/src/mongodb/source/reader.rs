@@ -130,7 +130,7 @@ impl Reader {
             let after = copied.id.clone();
             reader.place.number = 0;
             let part = reader.copy(after.as_ref()).await?;
-            reader.take_documents(&part, &mut fetched.steps)?;
+            reader.take_documents(&part, &mut fetched.steps);
         }
         Ok((reader, fetched))
     }
@@ -144,7 +144,7 @@ impl Reader {
         {
             let part = self.link.next(cursor, &collection, None).await;
             let part = part.map_err(|trouble| self.trouble(trouble))?;
-            self.take_documents(&part, &mut fetched.steps)?;
+            self.take_documents(&part, &mut fetched.steps);
             return Ok((self, fetched));
         }
         let part = match self.stage {
@@ -205,25 +205,23 @@ impl Reader {
         Ok(part)
     }
 
-    fn take_documents(
-        &mut self,
-        part: &Part,
-        steps: &mut Steps<MongodbPlace>,
-    ) -> Result<(), ConnectorError> {
+    fn take_documents(&mut self, part: &Part, steps: &mut Steps<MongodbPlace>) {
         self.stage = Stage::Copy(part.cursor);
         let origin = (self.link.database.clone(), self.config.collection.clone());
         for document in &part.documents {
-            let message = self.maker.copied((&origin.0, &origin.1), document)?;
+            let message = self.maker.copied((&origin.0, &origin.1), document);
             self.place.number += 1;
-            if let (Some(copied), Ok(Some(id))) = (&mut self.place.copied, document.get("_id")) {
-                copied.id = Some(stored_id(id)?);
+            // An unreadable `_id` cannot be stored: a restart resumes after the document before it.
+            if let (Some(copied), Ok(Some(id))) = (&mut self.place.copied, document.get("_id"))
+                && let Ok(id) = stored_id(id)
+            {
+                copied.id = Some(id);
             }
             steps.push(message, self.place.clone());
         }
         if let Some(progress) = &mut self.progress {
             progress.rows_done = self.place.number;
         }
-        Ok(())
     }
 
     /// Asks for the changes behind the token, or for those from now on.
@@ -283,7 +281,7 @@ impl Reader {
             })?;
             self.place.token = stored(&self.token)?;
             self.place.number += 1;
-            match self.maker.changed(&event)? {
+            match self.maker.changed(&self.config.collection, &event) {
                 Event::Message(message) => fetched.steps.push(*message, self.place.clone()),
                 Event::Vanished(how) => {
                     let collection = &self.config.collection;

@@ -16,6 +16,29 @@ fn message(properties: Vec<(u8, Value)>) -> Publish {
         id: 513,
         properties: Properties(properties),
         payload: Bytes::from(vec![7; 300]),
+        malformed: None,
+    }
+}
+
+#[test]
+fn i13_a_malformed_topic_or_property_is_a_dead_letter_and_the_next_packet_is_read() {
+    let packets: [(&[u8], &str); 3] = [
+        (b"\x32\x09\0\x02a\xff\0\x07\0hi", "topic"),
+        (b"\x32\x09\0\x02a\0\0\x07\0hi", "topic"),
+        (
+            b"\x32\x10\0\x02ab\0\x07\x07\x26\0\x01\xff\0\x01vhi",
+            "properties",
+        ),
+    ];
+    for (packet, part) in packets {
+        let mut stream = BytesMut::from(&[packet, b"\xd0\0"].concat()[..]);
+        let Ok(Some(Come::Publish(publish))) = MqttVersion::V5.read(&mut stream) else {
+            panic!("{packet:?} is not read");
+        };
+        assert_eq!((publish.id, &publish.payload[..]), (7, &b"hi"[..]));
+        let message = crate::mqtt::headers::message("1".into(), publish);
+        assert!(message.unreadable().unwrap().contains(part));
+        assert_eq!(MqttVersion::V5.read(&mut stream).unwrap(), Some(Come::Pong));
     }
 }
 

@@ -41,14 +41,13 @@ pub struct MqttSinkConfig {
     #[serde(default)]
     #[schemars(range(min = 1))]
     pub max_message_bytes: Option<usize>,
-    /// Most messages that are sent before the first of them is confirmed. With 1 a message that the server refuses for now can never be
+    /// Most unacknowledged messages; a lower limit of the broker takes precedence. With 1 a message that the server refuses for now can never be
     /// passed by a later one, and sending takes many times as long.
     #[serde(default = "default_max_in_flight")]
     #[schemars(range(min = 1), extend("x-advanced" = true))]
     pub max_in_flight: u16,
 }
 
-/// Less than what mosquitto holds of QoS 2 for one client.
 fn default_max_in_flight() -> u16 {
     500
 }

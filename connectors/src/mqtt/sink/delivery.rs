@@ -1,6 +1,6 @@
 //! One batch on its way: several messages at a time, each confirmed by the server.
 
-use std::collections::{HashMap, VecDeque};
+use std::collections::{HashMap, HashSet, VecDeque};
 
 use hermod_sdk::{Batch, ConnectorError, Outcome, Record, Written};
 
@@ -20,6 +20,8 @@ const NOWHERE: &str = "hermod";
 pub(super) struct Desk {
     pub(super) config: MqttSinkConfig,
     pub(super) route: Route,
+    /// Most messages in flight, unless the connection announces a lower limit.
+    pub(super) window: u16,
     pub(super) unfinished: Unfinished,
     /// The last id that was given.
     pub(super) last_id: u16,
@@ -36,6 +38,9 @@ pub(super) struct Delivery<'a> {
     sent: HashMap<u16, usize>,
     /// Why nothing more is sent of this batch.
     blocked: Option<String>,
+    /// Ids whose PUBREL is a repeat from an earlier connection.
+    resumed: HashSet<u16>,
+    is_unauthorized: bool,
 }
 
 impl<'a> Delivery<'a> {
@@ -46,12 +51,14 @@ impl<'a> Delivery<'a> {
             outcomes: vec![None; batch.records.len()],
             sent: HashMap::new(),
             blocked: None,
+            resumed: HashSet::new(),
+            is_unauthorized: false,
         }
     }
 
     /// Sends the batch, and waits until each message is confirmed or refused.
     pub(super) async fn send(&mut self, link: &mut Link) -> Result<(), ConnectorError> {
-        let most = self.desk.config.max_in_flight.min(link.grants.receive_max);
+        let most = self.desk.window.min(link.grants.receive_max).max(1);
         let batch = self.batch;
         for (at, record) in batch.records.iter().enumerate() {
             while self.sent.len() >= usize::from(most) {
@@ -84,6 +91,7 @@ impl<'a> Delivery<'a> {
         let begun = self.desk.unfinished.get(record.seq);
         if let Some(stand) = begun.filter(|stand| stand.is_received) {
             self.sent.insert(stand.id, at);
+            self.resumed.insert(stand.id);
             return link.send(step(Step::Release, stand.id)).await;
         }
         let qos = self.desk.config.qos;
@@ -148,6 +156,7 @@ impl<'a> Delivery<'a> {
                 MqttVersion::V5 => headers::of(message)?,
             },
             payload,
+            malformed: None,
         };
         let packet = link.version.publish(&publish);
         let packet = packet.map_err(|error| format!("MQTT cannot carry it: {error}"))?;
@@ -180,7 +189,7 @@ impl<'a> Delivery<'a> {
         self.desk.unfinished.end(number);
         let outcome = match came {
             // It may have forgotten the id, if it had finished before the connection broke.
-            Step::Complete => Outcome::Written,
+            Step::Complete if self.resumed.contains(&id) => Outcome::Written,
             _ => self.judge(&reason),
         };
         if let Outcome::Retry { reason, .. } = &outcome {
@@ -207,13 +216,22 @@ impl<'a> Delivery<'a> {
         let is_only_topic = self.desk.route.fixed().is_some();
         match reason.code {
             0..0x80 => Outcome::Written,
-            // Nothing that another message could help.
-            0x91 | 0x96 | 0x97 => retry(words(reason)),
-            NOT_AUTHORIZED if is_only_topic => retry(words(reason)),
-            _ => Outcome::Rejected {
+            NOT_AUTHORIZED if is_only_topic => {
+                self.is_unauthorized = true;
+                retry(words(reason))
+            }
+            // The topic, the size or the payload of this message.
+            NOT_AUTHORIZED | 0x90 | 0x95 | 0x99 => Outcome::Rejected {
                 reason: words(reason),
             },
+            // Quotas, and the unspecific codes with which brokers report a failed queue or plugin.
+            _ => retry(words(reason)),
         }
+    }
+
+    /// Whether the broker refused the client the only topic of the sink.
+    pub(super) fn is_unauthorized(&self) -> bool {
+        self.is_unauthorized
     }
 
     /// Whether anything is known of any message.

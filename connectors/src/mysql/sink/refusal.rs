@@ -23,6 +23,8 @@ pub(super) fn failure(said: Said, table: Option<&Table>) -> Failure {
     let is_verdict = match code {
         // A circle of waits took the whole transaction back; another program changed a row that this one had seen.
         1213 | 1020 => return Failure::Detour,
+        // A trigger signals a serialization failure.
+        _ if state.starts_with(b"40") => return Failure::Error(explained(said)),
         // NULL, unique value, range, value, foreign key (as child and parent), length, check, document, row size.
         1048 | 1062 | 1216 | 1217 | 1264 | 1265 | 1292 | 1366 | 1367 | 1406 | 1411 | 1416
         | 1451 | 1452 | 1586 | 1690 | 1118 | 3140 | 3141 | 3150 | 3151 | 3156 | 3157 | 3819
@@ -184,7 +186,12 @@ mod tests {
             let failure = failure(said(code, state), None);
             assert!(matches!(failure, Failure::Refused(_)), "{failure:?}");
         }
-        for (code, state) in [(1205, b"HY000"), (1053, b"08S01"), (3024, b"HY000")] {
+        for (code, state) in [
+            (1205, b"HY000"),
+            (1053, b"08S01"),
+            (3024, b"HY000"),
+            (1644, b"40001"),
+        ] {
             let failure = failure(said(code, state), None);
             assert!(matches!(failure, Failure::Error(_)), "{failure:?}");
         }

@@ -7,7 +7,7 @@ use async_nats::{
     jetstream::{
         self,
         consumer::pull::{self, MessagesError},
-        stream::{Info, Stream},
+        stream::{Info, RetentionPolicy, Stream},
     },
 };
 use bytes::Bytes;
@@ -18,7 +18,7 @@ use hermod_sdk::{
 
 use super::{
     config::{NatsConfig, NatsLoss, NatsStart},
-    message,
+    message, recovery,
 };
 use crate::nats::{consumer, link::Link, place, place::NatsPlace};
 
@@ -37,7 +37,7 @@ pub(super) struct Reader {
     messages: pull::Stream,
     generation: u64,
     pub(super) marks_each: bool,
-    on_loss: NatsLoss,
+    config: NatsConfig,
     /// Whether messages that are missing between two others may be lost.
     sees_holes: bool,
     /// The last message that was read, or is none of ours.
@@ -46,6 +46,8 @@ pub(super) struct Reader {
     delivered: u64,
     /// The next message, where it did not fit into the last read.
     held: Option<Taken>,
+    /// Dead letters that come before whatever the consumer delivers.
+    unreadable: VecDeque<Taken>,
     /// What has gone wrong behind the last message.
     failed: Option<ConnectorError>,
     /// Whether the position is to be stored though no message came.
@@ -81,7 +83,12 @@ impl Reader {
             None => NatsPlace::new(info, 0),
         };
         let filter = config.subject.as_deref();
-        let making = consumer::make(&stream, &name, filter, place.sequence + 1);
+        let unreadable = unreadable_after(&link, &stream, config, &name, place).await;
+        // Other streams drop a message that no consumer waits for, so they are only passed once its dead letter is stored.
+        let keeps_skipped = info.config.retention == RetentionPolicy::Limits;
+        let skipped = unreadable.back().filter(|_| keeps_skipped);
+        let last = skipped.map_or(place.sequence, |taken| taken.sequence);
+        let making = consumer::make(&stream, &name, filter, last + 1);
         let consumer = link.run(making).await?;
         let pulling = consumer
             .stream()
@@ -96,11 +103,12 @@ impl Reader {
             messages,
             generation,
             marks_each: true,
-            on_loss: config.on_loss,
+            config: config.clone(),
             sees_holes: filter.is_none() && place::keeps_all(info),
             place,
             delivered: 0,
             held: None,
+            unreadable,
             failed: None,
             // Else a restart before the first message would begin behind what came in between.
             alone: is_new,
@@ -184,6 +192,9 @@ impl Reader {
     /// # Cancel safety
     /// Nothing is waited for once a message has come.
     async fn next(&mut self) -> Result<Option<Taken>, ConnectorError> {
+        if let Some(letter) = self.unreadable.pop_front() {
+            return Ok(Some(letter));
+        }
         if let Some(error) = self.failed.take() {
             return Err(error);
         }
@@ -197,6 +208,9 @@ impl Reader {
 
     /// Returns the next message if it is here.
     fn ready(&mut self) -> Option<Taken> {
+        if let Some(letter) = self.unreadable.pop_front() {
+            return Some(letter);
+        }
         while let Some(come) = self.messages.next().now_or_never() {
             match self.take(come) {
                 Ok(None) => {}
@@ -274,8 +288,12 @@ impl Reader {
         if !self.is_behind_hole() {
             return Ok(());
         }
-        let info = self.info().await?;
-        self.place = found_again(self.place, &info, self.on_loss)?;
+        let info = match self.info().await {
+            Ok(info) => info,
+            // An unreadable message further on may have broken the connection, and would do so after every reopening.
+            Err(_) => super::find(&self.config).await?.2.cached_info().clone(),
+        };
+        self.place = found_again(self.place, &info, self.config.on_loss)?;
         if let Some(next) = &self.held {
             self.place.sequence = next.sequence - 1;
         }
@@ -342,6 +360,34 @@ impl Reader {
             .push(Gauge::new("messages_behind", self.behind as f64));
         report
     }
+}
+
+/// Returns the dead letters of the messages that broke the previous connection, if any did.
+async fn unreadable_after(
+    link: &Link,
+    stream: &Stream<Info>,
+    config: &NatsConfig,
+    consumer: &str,
+    place: NatsPlace,
+) -> VecDeque<Taken> {
+    let previous = link
+        .run(async { Ok(stream.consumer_info(consumer).await) })
+        .await;
+    if !matches!(previous, Ok(Ok(previous)) if previous.num_ack_pending > 0) {
+        return VecDeque::new();
+    }
+    let found = recovery::unreadable_after(config, stream.cached_info(), place).await;
+    let found = found.unwrap_or_else(|error| {
+        tracing::warn!(error = error.report(), "cannot check whether the next message is readable; an unreadable one would block the source");
+        Vec::new()
+    });
+    let taken = |(sequence, message)| Taken {
+        sequence,
+        reply: None,
+        message,
+        behind: 0,
+    };
+    found.into_iter().map(taken).collect()
 }
 
 /// Returns from where to go on in a stream that is found again.

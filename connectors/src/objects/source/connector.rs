@@ -63,7 +63,8 @@ pub struct ObjectSourceConfig<S> {
     #[serde(default = "default_poll_interval_ms")]
     #[schemars(range(min = 1, max = 86_400_000), extend("x-unit" = "ms"))]
     pub poll_interval_ms: u64,
-    /// What happens at an object that cannot be read: it is damaged, not what `format` says, or has a record that is too long.
+    /// What happens at an object that cannot be read: it is archived, forbidden, damaged, not what `format` says, or has a record that is too long.
+    /// `skip` writes a dead letter that names it and continues with the next object.
     #[serde(default)]
     pub on_trouble: ObjectTrouble,
     /// CSV: the one character between fields (`\t` is a tab), or that and a space. Without it the object says.

@@ -1,15 +1,19 @@
 //! The rows of a Parquet file.
 
-use std::{fs::File, io::Write as _};
+mod bounded;
+
+use std::{
+    io::Write as _,
+    panic::{AssertUnwindSafe, catch_unwind},
+};
 
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use bytes::Bytes;
 use hermod_sdk::{ConnectorError, ErrorKind, Payload, parse_json, parse_number};
 use jiff::{Span, Timestamp, civil};
 use parquet::{
-    basic::LogicalType,
-    errors::Result,
-    file::{reader::FileReader, serialized_reader::SerializedFileReader},
+    basic::{ConvertedType, LogicalType},
+    errors::{ParquetError, Result},
     record::{Field, reader::RowIter},
 };
 use serde_json::{Map, Value};
@@ -55,10 +59,19 @@ impl Rows {
         &mut self,
         name: &str,
     ) -> std::result::Result<Option<Payload>, ConnectorError> {
-        self.find().map_err(|error| {
-            let message = format!("object `{name}` is no Parquet file that can be read");
-            ConnectorError::new(ErrorKind::Corrupt, message).with_source(error)
-        })
+        // I13: the library panics on types that it does not implement, and on some damaged files.
+        let cause = match catch_unwind(AssertUnwindSafe(|| self.find())) {
+            Ok(Ok(row)) => return Ok(row),
+            Ok(Err(ParquetError::General(text))) if text.contains("BYTE_ARRAY as String") => {
+                // The library's message holds the value.
+                "a string is not valid UTF-8".to_owned()
+            }
+            Ok(Err(error)) => error.to_string(),
+            Err(_) => "it is damaged, or uses a type or layout that is not supported".to_owned(),
+        };
+        self.open = None;
+        let message = format!("object `{name}` cannot be read as Parquet: {cause}");
+        Err(ConnectorError::new(ErrorKind::Corrupt, message))
     }
 
     fn find(&mut self) -> Result<Option<Payload>> {
@@ -87,12 +100,24 @@ impl Rows {
 
 impl Open {
     fn of(come: SpooledTempFile) -> Result<Self> {
-        let reader: Box<dyn FileReader> = match come.into_inner() {
-            SpooledData::InMemory(bytes) => {
-                Box::new(SerializedFileReader::new(Bytes::from(bytes.into_inner()))?)
-            }
-            SpooledData::OnDisk(file) => Box::new(SerializedFileReader::<File>::new(file)?),
+        let reader = match come.into_inner() {
+            SpooledData::InMemory(bytes) => bounded::open(Bytes::from(bytes.into_inner()))?,
+            SpooledData::OnDisk(file) => bounded::open(file)?,
         };
+        let mut columns = reader
+            .metadata()
+            .file_metadata()
+            .schema_descr()
+            .columns()
+            .iter();
+        if let Some(column) =
+            columns.find(|column| column.converted_type() == ConvertedType::INTERVAL)
+        {
+            let name = column.path().string();
+            return Err(ParquetError::General(format!(
+                "the column `{name}` has the type INTERVAL, which is not supported; cast it to text or a number when writing the file"
+            )));
+        }
         let schema = reader.metadata().file_metadata().schema();
         let is_json = |field: &&parquet::schema::types::TypePtr| {
             field.get_basic_info().logical_type_ref() == Some(&LogicalType::Json)

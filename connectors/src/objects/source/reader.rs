@@ -2,24 +2,26 @@
 
 use std::{collections::VecDeque, ops::Range, sync::Arc, time::Duration};
 
-use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use hermod_sdk::{
-    ConnectorError, ErrorKind, Message, Position, Read, ReadLimit, SourceBatch, SourceReport,
+    ConnectorError, ErrorKind, Message, Position, Read, ReadLimit, SourceBatch, SourceReport, Text,
 };
-use object_store::{Error, GetOptions};
 use tokio::time::{Instant, sleep_until};
 
 use super::{
     current::{Current, Next},
+    fetch::{FetchOutcome, FetchRequest},
     listing::{Entry, Listing, list},
     position::{Finished, Reached},
     rules::{ObjectOrder, ObjectTrouble, Rules},
 };
-use crate::{file::ReadMode, objects::bucket::Bucket};
+use crate::{file::ReadMode, objects::bucket::Bucket, unreadable::placeholder};
 
 /// How many names a warning shows.
 const NAMES_SHOWN: usize = 3;
+
+/// How many of the next and of the last waiting objects are tried to see whether a refusal concerns only one object.
+const NEIGHBOURS: usize = 4;
 
 /// Reads objects, one after the other.
 pub(in crate::objects) struct Reader {
@@ -29,6 +31,8 @@ pub(in crate::objects) struct Reader {
     finished: Arc<Finished>,
     /// The object that was read when the position was stored.
     resumes: Option<Reached>,
+    /// The latest object that the service has let the source read.
+    last_readable: Option<Text>,
     todo: VecDeque<Entry>,
     current: Option<Current>,
     /// What the service was asked for. It outlives a read that is dropped.
@@ -44,9 +48,7 @@ pub(in crate::objects) struct Reader {
 /// What the service has answered.
 enum Brought {
     Listing(Listing),
-    Bytes(Bytes),
-    /// The object is gone, or another one has its name.
-    Other(&'static str),
+    Part(FetchOutcome),
 }
 
 impl Reader {
@@ -62,6 +64,9 @@ impl Reader {
             bucket,
             rules: Arc::new(rules),
             generation,
+            last_readable: reached
+                .as_ref()
+                .map(|reached| Text::from(reached.key.to_string())),
             resumes: reached.filter(|reached| !reached.is_read),
             finished: Arc::new(finished),
             todo: VecDeque::new(),
@@ -98,18 +103,24 @@ impl Reader {
             self.work = None;
             match brought? {
                 Brought::Listing(listing) => self.take(listing),
-                Brought::Bytes(bytes) => {
+                Brought::Part(FetchOutcome::Unreadable(error)) => {
                     if let Some(current) = &mut self.current {
+                        current.fail(error);
+                    }
+                }
+                Brought::Part(FetchOutcome::Bytes(bytes)) => {
+                    if let Some(current) = &mut self.current {
+                        self.last_readable = Some(current.entry.key.clone());
                         current.push(&bytes)?;
                     }
                 }
-                Brought::Other(what) => {
+                Brought::Part(FetchOutcome::Replaced) => {
                     if let Some(current) = self.current.take() {
                         // I6: what is left of it cannot be read any more, by nobody.
                         tracing::warn!(
                             object = %current.entry.key,
                             records = current.behind,
-                            "{what} while it was read; a new one of its name is read from its beginning"
+                            "the object was replaced while it was read; a new one of its name is read from its beginning"
                         );
                     }
                     self.look_at = Instant::now();
@@ -163,11 +174,15 @@ impl Reader {
                     current.fail(error);
                     return self.batch(messages, false);
                 }
-                Err(error) if self.rules.on_trouble == ObjectTrouble::Skip => {
-                    let report = error.report();
-                    // I6: never silently.
-                    tracing::warn!(error = report, "the rest of an object is left out");
-                    self.warning = Some(format!("left out: {report}"));
+                // Stopping would not bring a deleted object back.
+                Err(error) if self.rules.on_trouble == ObjectTrouble::Skip || error.is_gap() => {
+                    // I6, I13: a dead letter names the object, and the next one is read.
+                    let (entry, records) = (&current.entry, current.behind);
+                    let reason = format!("{}; skipped after {records} records", error.report());
+                    tracing::warn!(error = reason, "an object cannot be read");
+                    self.warning = Some(reason.clone());
+                    let id = format!("{:016x}-unreadable", entry.print());
+                    messages.push(placeholder(id, entry.key.clone(), reason));
                     return self.batch(messages, true);
                 }
                 Err(error) => {
@@ -210,23 +225,25 @@ impl Reader {
     /// Asks for bytes of the object that is read, as long as it is the same.
     fn fetch(&mut self, range: Range<u64>) {
         let Some(current) = &self.current else { return };
-        let (bucket, entry) = (self.bucket.clone(), current.entry.clone());
-        self.work = Some(Box::pin(async move {
-            let options = GetOptions::new()
-                .with_if_match(entry.tag)
-                .with_range(Some(range));
-            let path = Bucket::path(&entry.key)?;
-            let bytes = match bucket.store.get_opts(&path, options).await {
-                Ok(found) => found.bytes().await,
-                Err(error) => Err(error),
-            };
-            match bytes {
-                Ok(bytes) => Ok(Brought::Bytes(bytes)),
-                Err(Error::Precondition { .. }) => Ok(Brought::Other("the object was replaced")),
-                Err(Error::NotFound { .. }) => Ok(Brought::Other("the object was deleted")),
-                Err(error) => Err(bucket.failure(&format!("reading `{}`", entry.key), &error)),
-            }
-        }));
+        let last = self.todo.iter().skip(NEIGHBOURS).rev().take(NEIGHBOURS);
+        let waiting = self.todo.iter().take(NEIGHBOURS).chain(last);
+        let neighbours = self
+            .last_readable
+            .iter()
+            .chain(waiting.map(|entry| &entry.key));
+        let request = FetchRequest {
+            bucket: self.bucket.clone(),
+            entry: current.entry.clone(),
+            range,
+            on_trouble: self.rules.on_trouble,
+            neighbours: neighbours
+                .filter(|key| **key != current.entry.key)
+                .cloned()
+                .collect(),
+        };
+        self.work = Some(Box::pin(
+            async move { request.send().await.map(Brought::Part) },
+        ));
     }
 
     /// Looks for new objects, once it is time.

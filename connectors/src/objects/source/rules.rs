@@ -57,9 +57,9 @@ pub enum ObjectOrder {
 #[non_exhaustive]
 pub enum ObjectTrouble {
     /// The workflow stops before what cannot be read, with an error that names it.
-    #[default]
     Stop,
-    /// The rest of the object is left out, with a warning that names it.
+    /// The rest of the object is skipped, and a dead letter names it.
+    #[default]
     Skip,
 }
 

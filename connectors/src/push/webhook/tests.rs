@@ -1,4 +1,4 @@
-use hermod_sdk::validate;
+use hermod_sdk::{ErrorKind, validate};
 use hmac::{Hmac, KeyInit, Mac};
 use sha2::Sha256;
 
@@ -199,4 +199,16 @@ fn an_open_webhook_warns_and_an_empty_secret_does_not_open() {
     assert_eq!(WebhookSource::warning(&config), None);
     let error = WebhookSource::open(config).err().unwrap();
     assert_eq!(error.kind(), ErrorKind::Auth);
+}
+
+#[test]
+fn a_rotated_secret_file_is_picked_up_by_the_first_request_that_needs_it() {
+    let file = tempfile::NamedTempFile::new().unwrap();
+    std::fs::write(file.path(), "old").unwrap();
+    let secret = format!("${{file:{}}}", file.path().display());
+    let source = open(&json!({"path": "orders", "secret": secret}));
+    let send = || post(&source, &[("x-webhook-signature", SIGNED)], br#"{"a":1}"#);
+    assert_eq!(send().unwrap_err().kind, RefusalKind::Unauthenticated);
+    std::fs::write(file.path(), "hunter2").unwrap();
+    send().unwrap();
 }

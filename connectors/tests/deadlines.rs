@@ -1,0 +1,194 @@
+//! Every network connector gives up on a server that accepts connections and never answers.
+
+use std::time::Duration;
+
+use futures_util::{
+    FutureExt as _,
+    future::{LocalBoxFuture, join_all},
+};
+use hermod_connectors::{SINKS, SOURCES};
+use hermod_sdk::{ConnectorError, Policy, SinkFactory, SourceFactory};
+use serde_json::{Value, json};
+use tokio::{net::TcpListener, time::timeout};
+
+use crate::{
+    http::texts,
+    postgres::context,
+    reader::{Reader, source},
+};
+
+/// Far above any deadline that is configured here or built in.
+const HANGS_AFTER: Duration = Duration::from_mins(2);
+
+/// Connectors that make no outgoing connections.
+const LOCAL: [&str; 10] = [
+    "cron",
+    "failover",
+    "file",
+    "generator",
+    "graphql",
+    "grpc",
+    "round_robin",
+    "sqlite",
+    "stdout",
+    "webhook",
+];
+
+/// Returns the configurations of a kind for a server, with those keys that its schema has.
+fn configs(kind: &str, schema: &Value, address: &str) -> Vec<Value> {
+    let url = |scheme: &str| format!("{scheme}://{address}");
+    let database = |scheme: &str| json!({"connection_string": format!("{scheme}://u:p@{address}/d"), "table": "t", "tables": ["d.t"]});
+    let variants = match kind {
+        "azure_blob" => vec![
+            json!({"endpoint": url("http"), "account": "a", "container": "c", "access_key": "a2V5"}),
+        ],
+        "gcs" => vec![json!({"endpoint": url("http"), "bucket": "b"})],
+        "s3" => vec![
+            json!({"endpoint": url("http"), "bucket": "b", "access_key": "a", "secret_key": "s"}),
+        ],
+        "elasticsearch" | "http" | "sse" => ["http", "https"]
+            .map(|scheme| json!({"url": url(scheme), "index": "i"}))
+            .into(),
+        "kafka" => vec![json!({"brokers": [address], "topic": "t", "topics": ["t"]})],
+        "mongodb" => vec![json!({"host": address, "database": "d", "collection": "c"})],
+        "mqtt" => ["mqtt", "mqtts"]
+            .map(|scheme| json!({"url": url(scheme), "topic": "t", "topics": ["t"]}))
+            .into(),
+        "mysql" | "mysql_cdc" => vec![database("mysql")],
+        "postgres" | "postgres_cdc" | "yugabyte" => vec![database("postgres")],
+        "sql_query" => vec![database("mysql"), database("postgres")],
+        "nats" | "nats_core" => vec![json!({"url": url("nats"), "subject": "s", "stream": "s"})],
+        "rabbitmq" => vec![json!({"url": url("amqp"), "stream_name": "s"})],
+        "rabbitmq_queue" => ["amqp", "amqps"]
+            .map(|scheme| json!({"url": url(scheme), "queue_name": "q"}))
+            .into(),
+        "redis" => vec![json!({"addr": address, "stream": "s"})],
+        "websocket" => ["ws", "wss"]
+            .map(|scheme| json!({"url": url(scheme)}))
+            .into(),
+        other => panic!("add `{other}` to this table, or to `LOCAL`"),
+    };
+    let complete = |mut config: Value| {
+        for key in ["timeout_ms", "connect_timeout_ms", "idle_timeout_ms"] {
+            config[key] = 1000.into();
+        }
+        config
+            .as_object_mut()
+            .unwrap()
+            .retain(|key, _| schema["properties"].get(key).is_some());
+        config
+    };
+    variants.into_iter().map(complete).collect()
+}
+
+type Call<'a> = (&'static str, LocalBoxFuture<'a, Result<(), ConnectorError>>);
+
+fn source_calls(factory: &dyn SourceFactory) -> Vec<Call<'_>> {
+    let read = async {
+        let mut reader = Reader::try_open(factory, None).await?;
+        Err(reader.error().await)
+    };
+    vec![
+        ("probe", factory.probe().boxed_local()),
+        ("read", read.boxed_local()),
+        (
+            "check",
+            factory.check().map(|result| result.map(drop)).boxed_local(),
+        ),
+        (
+            "discover",
+            factory
+                .discover()
+                .map(|result| result.map(drop))
+                .boxed_local(),
+        ),
+    ]
+}
+
+fn sink_calls(factory: &dyn SinkFactory) -> Vec<Call<'_>> {
+    let write = async {
+        let mut sink = factory.open(context(1)).await?;
+        sink.write(&texts(&[r#"{"id":1}"#])).await?;
+        sink.flush().await
+    };
+    vec![
+        ("probe", factory.probe().boxed_local()),
+        ("write", write.boxed_local()),
+        (
+            "check",
+            factory.check().map(|result| result.map(drop)).boxed_local(),
+        ),
+        (
+            "discover",
+            factory
+                .discover()
+                .map(|result| result.map(drop))
+                .boxed_local(),
+        ),
+    ]
+}
+
+/// Says what is wrong with the outcome of a call.
+async fn fault(connector: &str, (name, call): Call<'_>) -> Option<String> {
+    let what = match timeout(HANGS_AFTER, call).await {
+        Err(_) => "hangs".to_owned(),
+        // These may have nothing to ask the server.
+        Ok(_) if matches!(name, "check" | "discover") => return None,
+        // The probe of the HTTP sink only connects: a request could have effects.
+        Ok(Ok(())) if name == "probe" && connector.starts_with("sink http ") => return None,
+        Ok(Err(error)) if error.kind().policy() == Policy::Pause => return None,
+        Ok(Err(error)) => format!("is not retried: {}", error.report()),
+        Ok(Ok(())) => "succeeds".to_owned(),
+    };
+    Some(format!("{name} of {connector} {what}"))
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn i13_no_call_waits_forever_for_a_silent_server() {
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let address = listener.local_addr().unwrap().to_string();
+    let (mut sources, mut sinks) = (Vec::new(), Vec::new());
+    for entry in SOURCES
+        .iter()
+        .filter(|entry| !LOCAL.contains(&entry.spec.kind))
+    {
+        let kind = entry.spec.kind;
+        for config in configs(kind, &entry.schema(), &address) {
+            sources.push((format!("source {kind} {config}"), source(kind, &config)));
+        }
+    }
+    // The sink `sse` serves its readers.
+    for entry in SINKS
+        .iter()
+        .filter(|entry| !LOCAL.contains(&entry.spec.kind) && entry.spec.kind != "sse")
+    {
+        let kind = entry.spec.kind;
+        for config in configs(kind, &entry.schema(), &address) {
+            let factory = entry
+                .configure(&config)
+                .unwrap_or_else(|problems| panic!("{kind}: {problems}"));
+            sinks.push((format!("sink {kind} {config}"), factory));
+        }
+    }
+    let sources = sources
+        .iter()
+        .map(|(name, factory)| (name, source_calls(&**factory)));
+    let sinks = sinks
+        .iter()
+        .map(|(name, factory)| (name, sink_calls(&**factory)));
+    let calls = sources
+        .chain(sinks)
+        .flat_map(|(name, calls)| calls.into_iter().map(move |call| fault(name, call)));
+    let mut connections = Vec::new();
+    let accept = async {
+        while let Ok(connection) = listener.accept().await {
+            connections.push(connection);
+        }
+    };
+    let faults = tokio::select! {
+        faults = join_all(calls) => faults,
+        () = accept => panic!("the server cannot accept connections"),
+    };
+    let faults: Vec<String> = faults.into_iter().flatten().collect();
+    assert!(faults.is_empty(), "{faults:#?}");
+}
