@@ -70,6 +70,8 @@ pub(in crate::objects) async fn sample(
 ) -> Result<Vec<Message>, ConnectorError> {
     rules.prefix = dataset.name.to_string();
     rules.mode = ReadMode::Once;
+    // A preview shows the error instead of a dead letter.
+    rules.on_trouble = super::rules::ObjectTrouble::Stop;
     let mut reader = Reader::new(bucket, rules, None, 0)?;
     let mut sample = Vec::new();
     while sample.len() < messages {
