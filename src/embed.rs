@@ -56,7 +56,8 @@ impl Buffer {
 /// How sinks are written to. The defaults are those of workflow documents.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Config {
-    /// How often a message that a sink refuses is tried again before it becomes a dead letter.
+    /// How often a message that a sink refuses is tried again before it becomes a dead letter. By default it is
+    /// [`Config::UNSET_RETRIES`].
     pub max_retries: u32,
     /// First wait before a repeat; doubles each time.
     pub retry_interval: Duration,
@@ -77,11 +78,17 @@ pub struct Config {
     pub idempotency_required: bool,
 }
 
+impl Config {
+    /// The value of [`max_retries`](Self::max_retries) when it has not been set. A message that a sink rejects then becomes a dead
+    /// letter at once, and [`OnOutage::DeadLetter`] gives up after 3 retries.
+    pub const UNSET_RETRIES: u32 = RetryPlan::UNSET;
+}
+
 impl Default for Config {
     fn default() -> Self {
         let plan = DeliveryPlan::default();
         Self {
-            max_retries: plan.retry.max_retries,
+            max_retries: Self::UNSET_RETRIES,
             retry_interval: plan.retry.interval(),
             retry_interval_max: plan.retry.interval_max(),
             batch_messages: plan.batch.messages,

@@ -13,6 +13,7 @@ mod queued;
 mod record;
 mod replay;
 mod shelf;
+mod storing;
 
 use std::{
     fmt,
@@ -36,12 +37,19 @@ pub(crate) use lines::{Lines, WAITS};
 pub(crate) use place::{Place, have_sinks};
 pub(crate) use record::Entry;
 pub(crate) use shelf::Shelf;
+pub(crate) use storing::store_dead_letters;
 
 /// Kind of a failure at the beginning of the graph: the message is as it came, before it was decoded.
 pub(crate) const UNDECODED: &str = "decode";
 
 /// Kind of a message with which nothing is wrong, and of which a person is to say whether it goes on.
 pub(crate) const APPROVAL: &str = "approval";
+
+/// Kind of a message that has crashed the process repeatedly. If it did so in the graph, it is as it came.
+pub(crate) const QUARANTINED: &str = "quarantined";
+
+/// The same for a replayed dead letter, which has been decoded already.
+pub(crate) const QUARANTINED_REPLAY: &str = "quarantined_replay";
 
 /// Where a message failed.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize)]
@@ -90,8 +98,8 @@ pub struct DeadLetter {
     pub origin: Origin,
     /// Sinks that did not get it.
     pub sinks: Vec<Text>,
-    /// Kind of the failure, as [`hermod_sdk::ErrorKind::name`] spells it, `transform`, or `decode` where the message is as it
-    /// came.
+    /// Kind of the failure, as [`hermod_sdk::ErrorKind::name`] spells it, `transform`, `decode` where the message is as it
+    /// came, or `quarantined` if it has crashed the process repeatedly.
     pub kind: Text,
     /// How often it was tried.
     pub attempts: u32,
@@ -179,6 +187,10 @@ impl DeadLetters {
             elsewhere: true,
             ..self
         }
+    }
+
+    pub(crate) fn stream(&self) -> StreamId {
+        self.stream
     }
 
     /// Returns who waits behind whom.

@@ -15,6 +15,8 @@ mod order;
 mod pace;
 mod part;
 mod prefix;
+mod quarantine;
+mod reauthenticating;
 mod stops;
 mod supply;
 mod unconfirmed;
@@ -34,6 +36,7 @@ use tokio::time::Instant;
 use crate::{
     backoff::Backoff,
     buffer::Buffer,
+    crash_guard::CrashWatch,
     dead_letter::DeadLetters,
     document::{DeliveryPlan, SinkPlan},
     metrics::Metrics,
@@ -55,6 +58,7 @@ use lanes::Cursor;
 pub(crate) use lanes::{LanePlan, Writer, refusal};
 use pace::Pace;
 use part::Part;
+pub use reauthenticating::OBJECT_SINK_KIND;
 use unconfirmed::Unconfirmed;
 use writer::{End, Tries};
 
@@ -82,6 +86,7 @@ pub(crate) struct Setup {
     /// When the sink is waited for no longer.
     pub(crate) halt: Halt,
     pub(crate) flow: Arc<Flow>,
+    pub(crate) crash_watch: Option<CrashWatch>,
 }
 
 /// The task that writes one sink, or one lane of it. Copies share what they know of the sink.
@@ -117,6 +122,7 @@ pub(crate) struct Delivery {
     parts: Arc<Mutex<Option<Position>>>,
     halt: Halt,
     flow: Arc<Flow>,
+    crash_watch: Option<CrashWatch>,
 }
 
 impl Delivery {
@@ -138,6 +144,7 @@ impl Delivery {
             rate_limit,
             halt,
             flow,
+            crash_watch,
         } = setup;
         let labels = [&*context.workflow, &*plan.id];
         let stage = [labels[0], &*source, "sink"];
@@ -174,6 +181,7 @@ impl Delivery {
             parts: Arc::default(),
             halt,
             flow,
+            crash_watch,
         }
     }
 
@@ -329,7 +337,7 @@ impl Delivery {
         part: Part,
         unconfirmed: &mut Unconfirmed,
     ) -> Result<bool, Stop> {
-        let mut parts = vec![part];
+        let mut parts = self.isolate(part);
         let mut tries = Tries::new(self.backoff());
         let mut is_whole = true;
         while let Some(part) = parts.pop() {

@@ -11,6 +11,8 @@ use hermod_sdk::{Host, JournalName, Text};
 use hermod_wal::Batch;
 
 use crate::{
+    compute::ComputePool,
+    crash_guard::CrashGuard,
     dead_letter::{DeadLetters, Shelf},
     document::{SinkPlan, WorkflowPlan},
     journal::Journaled,
@@ -20,7 +22,7 @@ use crate::{
     metrics::Metrics,
     options::EngineOptions,
     ownership::Ownership,
-    pipeline::{Pipeline, Shared},
+    pipeline::{EngineResources, Pipeline, Shared},
     status::State,
     stranded::{self, Backlog, SetAside},
     tasks::Tasks,
@@ -37,7 +39,7 @@ pub struct Engine {
 
 struct Inner {
     options: EngineOptions,
-    host: Host,
+    resources: EngineResources,
     tasks: Tasks,
     running: Mutex<HashMap<Text, Arc<Shared>>>,
     letters: Arc<Shelf>,
@@ -72,9 +74,14 @@ pub struct Drained {
 impl Engine {
     /// Makes an engine.
     pub fn new(options: EngineOptions) -> Self {
+        let resources = EngineResources {
+            host: Host::default(),
+            compute: Arc::new(ComputePool::new()),
+            crash_guard: options.log.as_ref().map(|log| CrashGuard::new(log.dir())),
+        };
         let inner = Inner {
             options,
-            host: Host::default(),
+            resources,
             tasks: Tasks::new(),
             running: Mutex::default(),
             letters: Arc::default(),
@@ -330,8 +337,12 @@ impl Engine {
         if let Some(letters) = letters.as_ref().filter(|_| queue.is_some()) {
             letters.note_closed()?;
         }
-        let surroundings = (options, self.inner.host.clone());
+        let surroundings = (options, self.inner.resources.clone());
         let mut pipeline = Pipeline::new(plan, tenure, (log, letters), surroundings)?;
+        // A remote buffer has a log to itself, and is limited by its own system.
+        if journaled.is_none() {
+            pipeline.enforce_quota();
+        }
         if let Some((sink, node)) = queue {
             pipeline.copy_letters_to(sink, node);
         }
@@ -386,7 +397,7 @@ impl Engine {
 
     /// Returns what the engine has for its sinks, and for those who read what they offer.
     pub fn host(&self) -> &Host {
-        &self.inner.host
+        &self.inner.resources.host
     }
 
     /// Returns the engine's metrics.

@@ -25,7 +25,7 @@ use crate::{
     memory::Resident,
 };
 use branch::ERROR;
-pub(crate) use evaluation::{Evaluated, Failure, Witness};
+pub(crate) use evaluation::{Evaluated, Failure, FailureCause, Witness};
 pub(crate) use facts::Facts;
 use gate::Gate;
 pub(crate) use gate::{Drift, SCHEMA, STOPS};
@@ -200,6 +200,12 @@ impl Graph {
     /// Returns whether more is done than to lead messages to sinks.
     pub(crate) fn may_take_long(&self) -> bool {
         !self.fallible.is_empty()
+    }
+
+    /// Returns whether any step, decoder, encoder or schema works on messages.
+    pub(crate) fn computes(&self) -> bool {
+        let decodes = |source: &usize| self.decoder_at(*source).is_some();
+        self.may_take_long() || self.gate.is_some() || self.sources.iter().any(decodes)
     }
 
     /// Returns whether messages enter at a node.

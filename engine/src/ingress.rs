@@ -9,7 +9,7 @@ use std::{
 };
 
 use hermod_sdk::{Message, Outlet, PushProtocol, PushSource, Text};
-use hermod_wal::AppendError;
+use hermod_wal::{AppendError, Log};
 use tokio_util::{
     sync::CancellationToken,
     task::{TaskTracker, task_tracker::TaskTrackerToken},
@@ -187,9 +187,9 @@ impl Ingress {
         }
     }
 
-    fn refusal(&self, error: &LogError) -> SubmitError {
+    fn refusal(&self, error: &LogError, log: &Log) -> SubmitError {
         match error {
-            LogError::Full(error) => self.full(Shortage::of(error)),
+            LogError::Full(error) => self.full(Shortage::of(error, log)),
             LogError::Failed(error @ AppendError::TooLarge { .. }) => SubmitError::TooLarge {
                 reason: error.to_string(),
             },
@@ -258,11 +258,11 @@ impl Ingress {
         stamp.apply(&mut messages);
         let next = match buffer {
             Buffer::File(file) => {
-                let enqueued = file.enqueue(&messages, None);
+                let enqueued = file.enqueue(&messages, None, false);
                 let enqueued = tokio::time::timeout(ROOM_WAIT, enqueued).await;
                 let (ticket, next) = enqueued
                     .map_err(|_| self.full(Shortage::Pace))?
-                    .map_err(|error| self.refusal(&error))?;
+                    .map_err(|error| self.refusal(&error, file.log()))?;
                 drop(inside);
                 // I1: answered only after the group's sync.
                 ticket.await.map_err(|error| match error {

@@ -4,7 +4,7 @@ use std::{collections::VecDeque, sync::Arc, time::Duration};
 
 use hermod_sdk::{
     ConnectorError, Message, Policy, Position, Read, ReadLimit, Source, SourceBatch, SourceContext,
-    SourceFactory, SourceReport, Text,
+    SourceFactory, SourceReport, TRANSACTION_BYTES_MAX, Text,
 };
 use hermod_wal::{AppendError, Ticket};
 use tokio::{
@@ -103,6 +103,8 @@ pub(crate) struct Intake {
     pub(crate) looks: Looks,
     /// Whether messages up to the next one with a position belong together.
     pub(crate) transactions: bool,
+    /// Whether the buffer may end in the middle of a transaction.
+    pub(crate) is_in_transaction: bool,
     /// Where the source is with what is in the buffer.
     pub(crate) turn: Arc<Turn>,
 }
@@ -412,8 +414,19 @@ impl Intake {
         let mut explained = false;
         loop {
             let behind = position.map(|position| (&*self.position_key, position));
-            match file.enqueue(messages, behind).await {
+            let mut enqueued = file.enqueue(messages, behind, false).await;
+            if matches!(
+                enqueued,
+                Err(LogError::Full(AppendError::StreamFull { .. }))
+            ) && self.sinks_await_rest(file)
+            {
+                enqueued = file.enqueue(messages, behind, true).await;
+            }
+            match enqueued {
                 Ok((ticket, _)) => {
+                    if let Some(last) = messages.last() {
+                        self.is_in_transaction = self.transactions && last.position.is_none();
+                    }
                     if explained {
                         self.board.explain(None);
                     }
@@ -427,7 +440,7 @@ impl Intake {
                         workflow = %self.context.workflow, %error,
                         "no room in the data log; the source waits"
                     );
-                    let shortage = Shortage::of(&error);
+                    let shortage = Shortage::of(&error, file.log());
                     self.board
                         .explain(Some(format!("the source waits: {shortage}")));
                     explained = true;
@@ -449,6 +462,12 @@ impl Intake {
                 Err(error @ LogError::Failed(_)) => return Err(Stop::failed(error.to_string())),
             }
         }
+    }
+
+    /// Whether sinks may be waiting for the rest of a transaction. The quota must let it in, or neither side could move.
+    fn sinks_await_rest(&self, file: &FileBuffer) -> bool {
+        let buffered = file.log().stream_bytes(file.stream_id()).unwrap_or(0);
+        self.is_in_transaction && buffered < 2 * TRANSACTION_BYTES_MAX as u64
     }
 
     /// Waits for what is on its way to the disk.

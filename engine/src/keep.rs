@@ -13,7 +13,7 @@ use std::{
 use crate::{
     buffer::{Buffer, FileBuffer},
     clock,
-    document::{BufferPlan, KeepPlan, WorkflowPlan},
+    document::{KeepPlan, WorkflowPlan},
     seek,
 };
 
@@ -26,8 +26,6 @@ const LOOK_EVERY: Duration = Duration::from_secs(1);
 /// What keeps delivered messages in a buffer.
 pub(crate) struct Keep {
     plan: KeepPlan,
-    /// What the workflow's buffer may take in all.
-    buffer_max: Option<u64>,
     file: Arc<FileBuffer>,
     /// The first number that was kept at the last look.
     first: AtomicU64,
@@ -37,12 +35,11 @@ pub(crate) struct Keep {
 impl Keep {
     /// Makes one for a workflow that keeps what is delivered.
     pub(crate) fn of(plan: &WorkflowPlan, buffer: &Buffer) -> Option<Self> {
-        let (Buffer::File(file), BufferPlan::File { bytes_max }) = (buffer, &plan.buffer) else {
+        let Buffer::File(file) = buffer else {
             return None;
         };
         Some(Self {
             plan: plan.keeps()?,
-            buffer_max: *bytes_max,
             file: file.clone(),
             first: AtomicU64::new(0),
             looked: Mutex::default(),
@@ -81,10 +78,11 @@ impl Keep {
         let bytes = log.stream_bytes(stream).unwrap_or_default();
         let each = (bytes / (end - first).max(1)).max(1);
         let waiting = (end - low) * each;
-        // I8: a quarter of the buffer's own limit stays free for what comes until the next look.
-        let room = self
-            .buffer_max
-            .map_or(u64::MAX, |most| (most / 4 * 3).saturating_sub(waiting));
+        // I8: a quarter of the workflow's quota stays free for what comes until the next look.
+        let room = log.quota_usage(stream).map_or(u64::MAX, |usage| {
+            let needed = waiting + usage.used_bytes.saturating_sub(bytes);
+            (usage.limit_bytes / 4 * 3).saturating_sub(needed)
+        });
         let by_size = low.saturating_sub(self.plan.bytes.min(room) / each);
         let from = first.max(by_size);
         let oldest = clock::now_ms() - i64::try_from(self.plan.for_ms).unwrap_or(i64::MAX);

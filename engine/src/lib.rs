@@ -13,7 +13,9 @@ mod buffer;
 mod checkpoint;
 mod clock;
 mod closed;
+mod compute;
 mod correction;
+mod crash_guard;
 mod dead_letter;
 mod delivery;
 mod desk;
@@ -35,6 +37,7 @@ mod metrics;
 mod options;
 mod oversized;
 mod ownership;
+mod panics;
 mod pass;
 mod pipeline;
 mod probes;
@@ -63,7 +66,7 @@ mod wire;
 pub use browse::{Again, Buffered, Found, Wanted, browse};
 pub use correction::Correction;
 pub use dead_letter::{DeadLetter, DeadLetterError, DeadLetters, Fate, Origin};
-pub use delivery::{BreakerState, SinkFlow};
+pub use delivery::{BreakerState, OBJECT_SINK_KIND, SinkFlow};
 pub use document::{
     BatchPlan, BufferPlan, Catalog, Checked, DeliveryPlan, EdgeDocument, GraphDocument, Level,
     NodeDocument, OnOutage, OnSlowSink, RetryPlan, SinkPlan, SourcePlan, WorkflowPlan, check,

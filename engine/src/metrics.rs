@@ -27,6 +27,7 @@ pub struct Metrics {
     pub(crate) dead_letters: IntCounterVec,
     pub(crate) dead_letter_errors: IntCounterVec,
     pub(crate) lost: IntCounterVec,
+    pub(crate) workflow_failures: IntCounterVec,
     pub(crate) node_processed: IntCounterVec,
     pub(crate) node_errors: IntCounterVec,
     pub(crate) idempotency_keys: IntCounterVec,
@@ -87,7 +88,7 @@ impl Metrics {
         let stage = &["workflow_id", "source_id", "stage"];
         #[rustfmt::skip]
         let metrics = Self {
-            processed: counter(&engine("messages_processed_total"), source, "Messages that the workflow's graph has handled"),
+            processed: counter(&engine("messages_processed_total"), source, "Messages that every sink has passed without a dead letter"),
             filtered: counter(&engine("messages_filtered_total"), workflow, "Messages that reached no sink on purpose"),
             errors: counter(&engine("message_errors_total"), stage, "Failures by stage: read, transform, sink"),
             sink_writes: counter(&engine("sink_writes_total"), sink, "Messages that a sink has confirmed"),
@@ -98,6 +99,7 @@ impl Metrics {
             dead_letters: counter(&engine("dead_letter_total"), sink, "Messages that became dead letters"),
             dead_letter_errors: counter(&engine("dead_letter_errors_total"), sink, "Failed writes of dead letters"),
             lost: counter(&engine("messages_lost_total"), sink, "Messages that damage of the data log took before a sink had them"),
+            workflow_failures: counter(&engine("workflow_failures_total"), workflow, "Runs of a workflow that ended with an error or a panic"),
             node_processed: counter("hermod_workflow_node_processed_total", node, "Messages that a node has handled"),
             node_errors: counter("hermod_workflow_node_errors_total", node, "Messages that a node could not handle"),
             idempotency_keys: counter("hermod_idempotency_keys_total", workflow, "Messages that came with an idempotency key"),
@@ -118,6 +120,7 @@ impl Metrics {
     /// Makes every counter of a workflow, at 0: a rate sees the first rise only of what was there before.
     pub(crate) fn prepare(&self, plan: &WorkflowPlan, graph: &Graph) {
         let (workflow, source) = (&*plan.id, &*plan.source.id);
+        self.workflow_failures.with_label_values(&[workflow]);
         for stage in ["read", "transform", "sink"] {
             self.errors.with_label_values(&[workflow, source, stage]);
         }

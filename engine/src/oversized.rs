@@ -6,9 +6,8 @@ use hermod_sdk::{Message, Text};
 
 use crate::{
     clock,
-    dead_letter::{DeadLetters, Entry, Origin},
+    dead_letter::{DeadLetters, Entry, Origin, store_dead_letters},
     metrics::Metrics,
-    pass::store_dead_letters,
     status::Board,
     stop::Stop,
 };
@@ -44,7 +43,7 @@ impl Oversized {
             )));
         };
         tracing::error!(
-            workflow = %self.workflow, source = %self.source, message = %message.id, reason,
+            workflow = %self.workflow, source = %self.source, message_id = %message.id, reason,
             "a message is too large and not delivered; the targets lack it"
         );
         let mut bare =

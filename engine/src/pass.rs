@@ -6,9 +6,11 @@
 
 mod ahead;
 mod evaluator;
+mod failures;
 mod feed;
 mod lanes;
 mod preparation;
+mod reauthenticating;
 mod together;
 mod versions;
 
@@ -19,12 +21,13 @@ use tokio::sync::{mpsc, watch};
 
 use crate::{
     buffer::{ChunkLimit, Found, Hole},
+    compute::SLICE as TURN,
     document::OnSlowSink,
     status::Board,
     stop::Stop,
 };
 pub(crate) use ahead::Ahead;
-pub(crate) use evaluator::{Evaluator, EvaluatorContext, store_dead_letters};
+pub(crate) use evaluator::{Evaluator, EvaluatorContext};
 pub(crate) use feed::Feed;
 pub(crate) use lanes::Lanes;
 pub(crate) use together::{Together, Transactions};
@@ -38,9 +41,6 @@ pub(crate) const CHUNK: ChunkLimit = ChunkLimit {
 
 /// Evaluated chunks that wait for a sink at most (I9), each of at most [`CHUNK`].
 pub(crate) const QUEUE: usize = 4;
-
-/// How long messages are worked on before others have their turn.
-const TURN: Duration = Duration::from_millis(10);
 
 /// How long the pass waits for a sink that is alone in it: longer than a disk takes to sync, and short beside an outage.
 const PATIENCE: Duration = Duration::from_millis(250);

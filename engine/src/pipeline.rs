@@ -1,6 +1,7 @@
 //! One running workflow: its parts, and how they start.
 
 mod end;
+mod quota;
 mod reading;
 mod saving;
 mod way_in;
@@ -23,6 +24,8 @@ use tokio_util::sync::CancellationToken;
 use crate::{
     buffer::Buffer,
     checkpoint::Checkpoint,
+    compute::ComputePool,
+    crash_guard::{CrashGuard, CrashRegistration, CrashWatch},
     dead_letter::DeadLetters,
     delivery::{self, Delivery, Flow, Halt, Writer},
     desk::Desk,
@@ -34,6 +37,7 @@ use crate::{
     memory::{self, Keeper},
     metrics::Metrics,
     options::EngineOptions,
+    panics,
     pass::{Ahead, Evaluator, EvaluatorContext, Feed, Lanes, Pass, QUEUE, Transactions, Versions},
     probes::Probes,
     progress::Progress,
@@ -75,6 +79,15 @@ pub(crate) struct Shared {
     pub(crate) ended: CancellationToken,
 }
 
+/// What all workflows of an engine share.
+#[derive(Clone)]
+pub(crate) struct EngineResources {
+    pub(crate) host: Host,
+    pub(crate) compute: Arc<ComputePool>,
+    /// Absent without a log.
+    pub(crate) crash_guard: Option<Arc<CrashGuard>>,
+}
+
 /// The parts of a workflow before they run.
 pub(crate) struct Pipeline {
     shared: Arc<Shared>,
@@ -91,6 +104,7 @@ pub(crate) struct Pipeline {
     /// Nodes that remember, each before those that it leads to.
     keepers: Vec<Keeper>,
     turn: Arc<Turn>,
+    crash_registration: Option<CrashRegistration>,
 }
 
 /// Results of the parts, as they end.
@@ -107,7 +121,7 @@ impl Pipeline {
         plan: WorkflowPlan,
         tenure: Tenure,
         (log, dead_letters): (Option<DataLog>, Option<DeadLetters>),
-        (options, host): (EngineOptions, Host),
+        (options, resources): (EngineOptions, EngineResources),
     ) -> Result<Self, StartError> {
         let drains = tenure.drains(&plan);
         let ended = CancellationToken::new();
@@ -143,7 +157,7 @@ impl Pipeline {
             &progress,
             (replica, position.clone()),
         );
-        prepare(&versions, &plan, &options.metrics);
+        prepare(&versions, (&plan, &progress), &options.metrics);
         let shared = Shared {
             begun_at: begun_at(&buffer, dead_letters.as_ref()),
             recovery,
@@ -163,13 +177,17 @@ impl Pipeline {
             ended,
             plan,
         };
+        let crash_registration = resources.crash_guard.as_ref().map(CrashGuard::register);
+        let crash_watch = crash_registration.as_ref();
+        let crash_watch = crash_watch.and_then(|own| own.watch(&shared.plan.id, &shared.buffer));
+        let isolation = (resources.compute, crash_watch);
         Ok(Self {
             keepers: keepers(&shared, log.as_ref(), &options.metrics)?,
-            evaluator: evaluator(&shared, only_replays, &options.metrics),
+            evaluator: evaluator(&shared, only_replays, isolation, &options.metrics),
             shared: Arc::new(shared),
             checkpoint: Arc::new(checkpoint),
             options,
-            host,
+            host: resources.host,
             log,
             source,
             position,
@@ -177,6 +195,7 @@ impl Pipeline {
             stop_intake: CancellationToken::new(),
             queue: None,
             turn,
+            crash_registration,
         })
     }
 
@@ -205,15 +224,19 @@ impl Pipeline {
     }
 
     /// Runs the workflow to its end; `last` is done before anybody is told of that.
-    pub(crate) async fn run(self, last: impl Future<Output = ()> + Send) {
+    pub(crate) async fn run(mut self, last: impl Future<Output = ()> + Send) {
         let workflow = self.shared.plan.id.clone();
-        let (state, reason) = match self.run_to_end().await {
+        let (state, reason) = match panics::supervise("the workflow", self.run_to_end()).await {
             Ok(state) => (state, None),
             Err(Stop::Cancelled) => (State::Stopped, None),
             Err(Stop::Full { error } | Stop::Failed { error }) => (State::Failed, Some(error)),
         };
         if let Some(error) = &reason {
             tracing::error!(%workflow, error, "workflow failed");
+            let failures = &self.options.metrics.workflow_failures;
+            failures.with_label_values(&[&*workflow]).inc();
+            // After a panic of the supervisor itself, parts may still be running.
+            self.shared.abort.cancel();
         } else {
             tracing::info!(%workflow, state = state.as_str(), "workflow ended");
         }
@@ -222,13 +245,22 @@ impl Pipeline {
             // I4: not before the sinks have ended.
             letters.lines().end(self.shared.epoch);
         }
-        last.await;
+        if let Err(panic) = panics::catch_async(last).await {
+            tracing::error!(%workflow, "closing the remote buffer {panic}");
+        }
+        drop(self.crash_registration.take());
         self.shared.ended.cancel();
     }
 
     async fn run_to_end(&self) -> Result<State, Stop> {
         let mut parts = self.start_parts();
-        self.run_parts(&mut parts).await
+        match panics::catch_async(self.run_parts(&mut parts)).await {
+            Ok(ended) => ended,
+            Err(panic) => {
+                let stop = panic.stop("stopping the workflow");
+                self.fail(&mut parts, "workflow", stop).await
+            }
+        }
     }
 
     fn start_parts(&self) -> Parts {
@@ -260,6 +292,9 @@ impl Pipeline {
         self.start(&tasks, "replica", &report, async move {
             checkpoint.replicate().await
         });
+        for keeper in &self.keepers {
+            self.start(&tasks, "timer", &report, keeper.clone().supervise_timer());
+        }
         if let Some(saver) = self.saver() {
             self.start(&tasks, "savepoints", &report, async move {
                 saver.run().await;
@@ -307,7 +342,7 @@ impl Pipeline {
         }
     }
 
-    /// Starts a part that reports if it fails.
+    /// Starts a part that reports if it fails or panics.
     fn start(
         &self,
         tasks: &Tasks,
@@ -318,15 +353,18 @@ impl Pipeline {
         let report = report.clone();
         let abort = self.shared.abort.clone();
         let cancelled = tasks.cancelled().clone();
+        let part = Box::pin(part);
         tasks.spawn(name, async move {
+            let task = format!("the {name} task");
             let result = tokio::select! {
-                result = part => result,
+                // I13: a task that dies fails its workflow.
+                result = panics::supervise(&task, part) => result,
                 () = abort.cancelled() => Ok(()),
                 () = cancelled.cancelled() => Ok(()),
             };
             if let Err(stop) = result {
-                // The receiver is gone only when the workflow is ending anyway.
-                drop(report.send((name, stop)).await);
+                // One failure is enough: if the queue is full or gone, the workflow is ending anyway.
+                drop(report.try_send((name, stop)));
             }
         });
     }
@@ -385,14 +423,18 @@ impl Pipeline {
                     () = halt.idle() => false,
                 };
                 if answers {
-                    writer.run(feed).await?;
+                    panics::supervise(&format!("sink `{}`", sink.id), writer.run(feed)).await?;
                 }
                 // Stopped before it began: what waits for it stays in the buffer.
                 Ok(())
             });
         }
         let pass = Pass {
-            reader: Ahead::of(buffer.reader(claimed), self.shared.versions.clone()),
+            reader: Ahead::of(
+                buffer.reader(claimed),
+                self.shared.versions.clone(),
+                self.evaluator.crash_watch.clone(),
+            ),
             evaluator: Evaluator::new(self.evaluator.clone(), true),
             lanes,
             queues,
@@ -411,9 +453,13 @@ impl Pipeline {
         let Some(lanes) = self.shared.plan.lanes(delivery.id()) else {
             return Writer::One(Box::new(delivery));
         };
+        let sink = format!("sink `{}`", delivery.id());
         let (divider, writers) = delivery.divide(lanes, cursor);
         for writer in writers {
-            self.start(tasks, "lane", report, writer.run());
+            let sink = sink.clone();
+            self.start(tasks, "lane", report, async move {
+                panics::supervise(&sink, writer.run()).await
+            });
         }
         Writer::Lanes(Box::new(divider))
     }
@@ -461,6 +507,7 @@ impl Pipeline {
                 .filter(|_| plan.acknowledge == Level::Delivered),
             halt,
             flow: self.shared.flows[index].clone(),
+            crash_watch: self.evaluator.crash_watch.clone(),
         })
     }
 
@@ -476,7 +523,9 @@ fn begun_at(buffer: &Buffer, letters: Option<&DeadLetters>) -> (u64, u64) {
     (buffer.bounds().1, next_letter.unwrap_or_default())
 }
 
-fn prepare(versions: &Versions, plan: &WorkflowPlan, metrics: &Metrics) {
+fn prepare(versions: &Versions, (plan, progress): (&WorkflowPlan, &Progress), metrics: &Metrics) {
+    let source = [&*plan.id, &*plan.source.id];
+    progress.count_successes(metrics.processed.with_label_values(&source));
     if let Some(present) = versions.present() {
         metrics.prepare(plan, &present.graph);
     }
@@ -523,7 +572,12 @@ fn keepers(
 }
 
 /// Returns what all that evaluate the graph have in common.
-fn evaluator(shared: &Shared, only_replays: bool, metrics: &Metrics) -> EvaluatorContext {
+fn evaluator(
+    shared: &Shared,
+    only_replays: bool,
+    (compute, crash_watch): (Arc<ComputePool>, Option<CrashWatch>),
+    metrics: &Metrics,
+) -> EvaluatorContext {
     let plan = &shared.plan;
     EvaluatorContext {
         versions: shared.versions.clone(),
@@ -536,5 +590,8 @@ fn evaluator(shared: &Shared, only_replays: bool, metrics: &Metrics) -> Evaluato
         workflow: plan.id.clone(),
         source: plan.source.id.clone(),
         taps: shared.taps.clone(),
+        progress: shared.progress.clone(),
+        compute,
+        crash_watch,
     }
 }

@@ -1,12 +1,19 @@
 //! How far each sink has come, and how far all of them have: the contiguous mark behind every
 //! acknowledgement.
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+mod successes;
+
+use std::{
+    ops::Range,
+    sync::{Arc, Mutex, MutexGuard, PoisonError},
+};
 
 use hermod_sdk::Position;
+use prometheus::IntCounter;
 use tokio::sync::{Notify, watch};
 
 use crate::{buffer::Ring, source_position};
+use successes::SuccessCounter;
 
 /// Everything below `next` is confirmed, dead-lettered or filtered on purpose (I3).
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -42,6 +49,7 @@ struct Marks {
     sinks: Vec<Passed>,
     /// A position that came without messages: it stands behind everything below its number.
     alone: Mark,
+    successes: Option<SuccessCounter>,
 }
 
 /// How far one sink has come.
@@ -79,6 +87,7 @@ impl Progress {
         let marks = Marks {
             sinks: cursors.iter().map(passed).collect(),
             alone: Mark::default(),
+            successes: None,
         };
         let low = watch::Sender::new(marks.low());
         Self {
@@ -86,6 +95,20 @@ impl Progress {
             low,
             moved: Notify::new(),
             ring,
+        }
+    }
+
+    /// Counts the messages that all sinks pass from now on, except those that are [excluded](Self::exclude).
+    pub(crate) fn count_successes(&self, counter: IntCounter) {
+        let mut marks = self.lock();
+        let from = marks.low().next;
+        marks.successes = Some(SuccessCounter::new(counter, from));
+    }
+
+    /// Notes that messages were not processed successfully. Call it before a cursor passes them.
+    pub(crate) fn exclude(&self, messages: Range<u64>) {
+        if let Some(successes) = &mut self.lock().successes {
+            successes.exclude(messages);
         }
     }
 
@@ -101,6 +124,9 @@ impl Progress {
         }
         own.mark.follow(mark);
         let low = marks.low();
+        if let Some(successes) = &mut marks.successes {
+            successes.pass(low.next);
+        }
         drop(marks);
         self.publish(low);
     }

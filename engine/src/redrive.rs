@@ -16,7 +16,9 @@ use tokio_util::sync::CancellationToken;
 
 use crate::{
     backoff::Backoff,
-    dead_letter::{APPROVAL, DeadLetter, DeadLetterError, DeadLetters, Fate},
+    dead_letter::{
+        APPROVAL, DeadLetter, DeadLetterError, DeadLetters, Fate, QUARANTINED, QUARANTINED_REPLAY,
+    },
     document::WorkflowPlan,
     engine::Workflow,
     log::LogError,
@@ -283,7 +285,8 @@ impl Redrive {
             *from = last.seq + 1;
             letters.retain(|letter| {
                 let is_open = letter.seq < end && letter.state == Fate::Open;
-                let is_held = *letter.kind == *APPROVAL;
+                // I13: a quarantined message would crash the process again.
+                let is_held = [APPROVAL, QUARANTINED, QUARANTINED_REPLAY].contains(&&*letter.kind);
                 is_open && !is_held && !letter.is_lost() && has_sink(letter)
             });
             if !letters.is_empty() {

@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use hermod_wal::{AppendError, State};
+use hermod_wal::{AppendError, Log, State};
 
 use crate::buffer::Buffer;
 
@@ -11,10 +11,12 @@ use crate::buffer::Buffer;
 pub(crate) enum Shortage {
     /// The disk, or the quota of the node's whole data log.
     Log,
-    /// The workflow's own limit.
-    Buffer {
-        /// In bytes.
-        most: u64,
+    /// The workflow's quota, in bytes.
+    Quota {
+        used: u64,
+        limit: u64,
+        /// Otherwise dead letters or operator state take most of it.
+        is_mostly_backlog: bool,
     },
     /// The buffer in memory.
     Ring,
@@ -23,9 +25,16 @@ pub(crate) enum Shortage {
 }
 
 impl Shortage {
-    pub(crate) fn of(error: &AppendError) -> Self {
+    pub(crate) fn of(error: &AppendError, log: &Log) -> Self {
         match error {
-            AppendError::StreamFull { max, .. } => Self::Buffer { most: *max },
+            AppendError::StreamFull { stream, max } => {
+                let used = log.quota_usage(*stream).map_or(0, |usage| usage.used_bytes);
+                Self::Quota {
+                    used,
+                    limit: *max,
+                    is_mostly_backlog: log.stream_bytes(*stream).unwrap_or(0) > used / 2,
+                }
+            }
             AppendError::Busy => Self::Pace,
             _ => Self::Log,
         }
@@ -36,7 +45,15 @@ impl Shortage {
     pub(crate) fn is_over(self, buffer: &Buffer, first: u64) -> bool {
         match (self, buffer) {
             (Self::Log, Buffer::File(file)) => !matches!(file.log().state(), State::Full { .. }),
-            (Self::Buffer { .. } | Self::Ring, _) => {
+            (Self::Quota { used, limit, .. }, Buffer::File(file)) => {
+                let now = file.log().quota_usage(file.stream_id());
+                now.is_none_or(|now| {
+                    // A default quota follows the free disk space, which always moves a little.
+                    let is_raised = now.limit_bytes.saturating_sub(limit) > limit / 16;
+                    now.used_bytes < now.limit_bytes && (now.used_bytes < used || is_raised)
+                })
+            }
+            (Self::Ring, _) => {
                 let (begin, end) = buffer.bounds();
                 begin > first || begin == end
             }
@@ -51,11 +68,20 @@ impl fmt::Display for Shortage {
             Self::Log => f.write_str(
                 "the disk or `data_quota` is full; make room, raise the quota, or mend the sinks for which most waits",
             ),
-            Self::Buffer { most } => {
-                let most = most >> 20;
+            Self::Quota {
+                limit,
+                is_mostly_backlog,
+                ..
+            } => {
+                let advice = if *is_mostly_backlog {
+                    "most of it is backlog: fix the sink that is behind"
+                } else {
+                    "dead letters and operator state count against it: replay or discard dead letters, oldest first"
+                };
                 write!(
                     f,
-                    "the buffer is at its limit of {most} MiB; mend the sink that does not take its messages, or raise `bytes` of the workflow's `buffer`"
+                    "the workflow has reached its quota of {} MiB in the data log; {advice}, or raise `buffer.bytes`",
+                    limit >> 20
                 )
             }
             Self::Ring => f.write_str(

@@ -136,7 +136,7 @@ pub(crate) async fn take(
     let start = Start::find(log.log(), plan, ownership, overtaken)?;
     let (buffer, fresh) = match plan.buffer {
         BufferPlan::Ring { messages, bytes } => (ring(RingLimits { messages, bytes }), true),
-        BufferPlan::File { bytes_max } => file(log, plan, (epoch, bytes_max), overtaken).await?,
+        BufferPlan::File { .. } => file(log, plan, epoch, overtaken).await?,
     };
     let (_, end) = buffer.bounds();
     let (cursors, removed) = if overtaken {
@@ -345,7 +345,7 @@ fn ring(limits: RingLimits) -> Buffer {
 async fn file(
     log: &DataLog,
     plan: &WorkflowPlan,
-    (epoch, bytes_max): (u64, Option<u64>),
+    epoch: u64,
     overtaken: bool,
 ) -> Result<(Buffer, bool), StartError> {
     let key = keys::buffer(&plan.id);
@@ -360,10 +360,6 @@ async fn file(
     let stream = log
         .log()
         .stream(&name)
-        .map_err(crate::log::LogError::from)?;
-    // I8: one backlog does not take the room of all others.
-    log.log()
-        .set_quota(stream, bytes_max)
         .map_err(crate::log::LogError::from)?;
     Ok((
         Buffer::File(Arc::new(FileBuffer::new(log.clone(), name, stream))),

@@ -13,6 +13,7 @@ mod dead_letters;
 mod delivery;
 mod described;
 mod formats;
+mod isolation;
 mod kit;
 mod lanes;
 mod letter_sink;

@@ -4,8 +4,6 @@ workflow:
   id: webhook-route
   name: Orders by size
   acknowledge: durable
-  max_retries: 5
-  retry_interval: 250ms
   nodes:
     - { id: in, type: source, ref_id: orders-webhook }
     - id: real
@@ -44,9 +42,6 @@ sinks:
   - id: alerts
     name: Alerts
     type: http
-    retry:
-      max_retries: 10
-      interval: 500ms
     config:
       url: https://alerts.example.com/orders
       headers:

@@ -12,7 +12,7 @@ use hermod_sdk::{
 };
 
 /// Kind of what an embedding process gives.
-pub(super) const KIND: &str = "embedded";
+pub(super) const KIND: &str = hermod_engine::OBJECT_SINK_KIND;
 
 /// What can be said of an object that does not describe itself: the least.
 const SPEC: Spec = Spec {

@@ -228,7 +228,13 @@ impl Log {
     /// After an error nothing of the batch was or will be written.
     pub fn append(&self, batch: Batch) -> Result<Ticket, AppendError> {
         let shared = &self.0.shared;
-        let accepted = shared.ledger().append(batch)?;
+        let accepted = shared.ledger().append(batch);
+        let accepted = accepted.inspect_err(|error| {
+            if matches!(error, AppendError::StreamFull { .. }) {
+                // Disk space may have been freed since the default quota was computed.
+                crate::quota::refresh(shared);
+            }
+        })?;
         if accepted.wake_writer {
             shared.work.notify_one();
         }

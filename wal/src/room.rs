@@ -13,6 +13,7 @@ use std::time::{Duration, Instant};
 use crate::disk::{Access, is_no_room};
 use crate::format::name::Name;
 use crate::lock::lock;
+use crate::quota;
 use crate::room::reclaim::{Next, Reclaim};
 use crate::segment::Spare;
 use crate::shared::Shared;
@@ -157,6 +158,8 @@ pub(crate) fn run(shared: &Arc<Shared>) {
         let began = Instant::now();
         let next = reclaim.run(shared);
         let took = began.elapsed();
+        quota::refresh(shared);
+        quota::protect_compaction(shared, next == Next::Now);
         // While the log grows the writer ends a segment for each that is made here.
         shared.indexes.save(false);
         let supply = top_up(shared);

@@ -8,6 +8,7 @@ mod failure;
 mod roll;
 
 use std::io;
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::thread;
 use std::time::{Duration, Instant};
@@ -118,6 +119,13 @@ impl Writer {
 
     /// Writes until the log is closed or poisoned.
     pub(crate) fn run(mut self) {
+        // I13: after a panic nobody may go on waiting for a write that will never happen.
+        if catch_unwind(AssertUnwindSafe(|| self.write_until_closed())).is_err() {
+            self.poison_log(&std::io::Error::other("the writer thread panicked"));
+        }
+    }
+
+    fn write_until_closed(&mut self) {
         loop {
             match self.wait() {
                 Task::Group => self.write_next(),

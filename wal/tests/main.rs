@@ -16,6 +16,7 @@ mod kill_sweep;
 mod model;
 mod packed;
 mod power;
+mod quota;
 mod repair;
 mod room;
 mod snapshot;

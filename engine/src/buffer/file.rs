@@ -65,11 +65,12 @@ impl FileBuffer {
 
     /// Enqueues messages, and the position behind them with the name of its register, as one atomic batch.
     ///
-    /// Returns the ticket and the number after the last message.
+    /// Returns the ticket and the number after the last message. With `exceeds_quota` the workflow's quota does not apply.
     pub(crate) async fn enqueue(
         &self,
         messages: &[Message],
         behind: Option<(&str, &Position)>,
+        exceeds_quota: bool,
     ) -> Result<(Ticket, u64), LogError> {
         let bytes: usize = messages.iter().map(|message| message.size() + 64).sum();
         let ticket = self
@@ -87,6 +88,9 @@ impl FileBuffer {
                 if let Some((key, position)) = behind {
                     // I2: the position stands in the same atomic write as the messages before it.
                     source_position::put(&mut batch, key, position);
+                }
+                if exceeds_quota {
+                    batch.reserved();
                 }
                 batch
             })

@@ -4,7 +4,9 @@ use bytes::Bytes;
 use hermod_sdk::Message;
 use hermod_wal::Batch;
 
-use super::{DeadLetter, DeadLetterError, DeadLetters, Fate, Origin, UNDECODED, place::Place};
+use super::{
+    DeadLetter, DeadLetterError, DeadLetters, Fate, Origin, QUARANTINED, UNDECODED, place::Place,
+};
 use crate::{
     envelope::{self, Form, Replay, ReplayOf, Target},
     log::LogError,
@@ -26,7 +28,9 @@ impl DeadLetter {
         message.position = None;
         let target = match &self.origin {
             Origin::Sink(_) => Target::Sinks(self.sinks.clone()),
-            Origin::Node(_) if *self.kind == *UNDECODED => Target::Decoder(self.sinks.clone()),
+            Origin::Node(_) if [UNDECODED, QUARANTINED].contains(&&*self.kind) => {
+                Target::Decoder(self.sinks.clone())
+            }
             // One of `Log` has no message and is refused before.
             Origin::Node(_) | Origin::Log(_) => Target::Graph(self.sinks.clone()),
         };

@@ -6,8 +6,7 @@ use super::{Delivery, part::Attempt};
 use crate::{
     buffer::Hole,
     clock,
-    dead_letter::{self, Origin},
-    pass::store_dead_letters,
+    dead_letter::{self, Origin, store_dead_letters},
     progress::Mark,
     stop::Stop,
 };
@@ -27,6 +26,7 @@ impl Delivery {
     /// Names messages that damage took in a dead letter.
     pub(super) async fn name_lost(&self, hole: &Hole) -> Result<(), Stop> {
         let entry = self.lost(hole);
+        self.progress.exclude(hole.from..hole.to);
         tracing::error!(
             code = "HMD-0012", workflow = %self.workflow, sink = %self.id, stream = %hole.stream,
             from = hole.from, until = hole.to, segment = hole.segment, offset = hole.offset,
@@ -46,8 +46,10 @@ impl Delivery {
         kind: ErrorKind,
         reason: &str,
     ) -> dead_letter::Entry {
+        let seq = attempt.record.seq;
+        self.progress.exclude(seq..seq + 1);
         dead_letter::Entry {
-            replay_of: self.buffer.replay_of(attempt.record.seq),
+            replay_of: self.buffer.replay_of(seq),
             message: attempt.record.message,
             origin: Origin::Sink(self.id.clone()),
             sinks: vec![self.id.clone()],
@@ -94,7 +96,7 @@ impl Delivery {
         };
         for entry in &entries {
             tracing::warn!(
-                workflow = %self.workflow, sink = %self.id, message = %entry.message.id,
+                workflow = %self.workflow, sink = %self.id, message_id = %entry.message.id,
                 kind = %entry.kind, reason = %entry.reason, "message became a dead letter"
             );
         }

@@ -3,7 +3,7 @@
 use hermod_sdk::Sink;
 use tokio::time::Instant;
 
-use super::Delivery;
+use super::{Delivery, reauthenticating::ReauthenticatingSink};
 use crate::{buffer::Buffer, closed, keys, log::LogError, stop::Stop};
 
 impl Delivery {
@@ -54,7 +54,11 @@ impl Delivery {
                 let began = Instant::now();
                 let opening = self.factory.open_in(self.context.clone(), &self.host);
                 match opening.await {
-                    Ok(sink) => Ok(Some(sink)),
+                    Ok(sink) => {
+                        let (factory, context) = (&self.factory, &self.context);
+                        let sink = ReauthenticatingSink::wrap(sink, factory, context, &self.host);
+                        Ok(Some(sink))
+                    }
                     Err(error) => self
                         .pause(&error, "open", (began, &mut backoff))
                         .await

@@ -17,6 +17,8 @@ pub(super) struct Part {
     refusals: Vec<u32>,
     boundary: Boundary,
     together: Together,
+    /// Whether it was cut out of a batch that keeps crashing the process.
+    is_isolated: bool,
 }
 
 /// A record with how often the sink refused it.
@@ -33,6 +35,7 @@ impl Part {
             refusals,
             boundary,
             together: Together::default(),
+            is_isolated: false,
         }
     }
 
@@ -54,6 +57,33 @@ impl Part {
             .iter()
             .map(|record| record.message.size())
             .sum()
+    }
+
+    pub(super) fn records(&self) -> &[Record] {
+        &self.records
+    }
+
+    pub(super) fn has_transactions(&self) -> bool {
+        !self.together.is_empty()
+    }
+
+    pub(super) fn is_isolated(&self) -> bool {
+        self.is_isolated
+    }
+
+    /// Cuts the part into one for each sequence number, the last one first.
+    pub(super) fn into_isolated(mut self) -> Vec<Self> {
+        self.is_isolated = true;
+        let (mut whole, mut isolated) = (vec![self], Vec::new());
+        while let Some(part) = whole.pop() {
+            if part.divisible() {
+                let (first, second) = part.halves();
+                whole.extend([first, second]);
+            } else {
+                isolated.push(part);
+            }
+        }
+        isolated
     }
 
     pub(super) fn messages(&self) -> impl Iterator<Item = &Message> {
@@ -162,6 +192,7 @@ impl Part {
             refusals: self.refusals.split_off(at),
             boundary: self.boundary,
             together: self.together.clone(),
+            is_isolated: self.is_isolated,
         };
         let boundary = boundary_after(&self.records);
         (
@@ -170,6 +201,7 @@ impl Part {
                 refusals: self.refusals,
                 boundary,
                 together: self.together,
+                is_isolated: self.is_isolated,
             },
             second,
         )

@@ -58,6 +58,7 @@ impl Delivery {
     ) -> Result<End, Stop> {
         let (given, confirms_later) = (part.len(), self.factory.terms().confirms_later.is_some());
         self.board.hold((self.index, self.lane), part.oldest_ms());
+        self.quarantine(&mut part).await?;
         loop {
             self.keep_order(&mut part).await?;
             self.skip(&mut part);
@@ -82,7 +83,7 @@ impl Delivery {
             let mut batch = part.lend(&self.context.stream, self.context.epoch);
             self.complete(&mut batch.token);
             let began = Instant::now();
-            let result = sink.write(&batch).await;
+            let result = self.write_guarded(sink, &batch, part.is_isolated()).await;
             part.take_back(batch);
             if let Ok(written) = &result {
                 self.trace(&part, written, began);
@@ -128,7 +129,15 @@ impl Delivery {
 
     /// Leaves out what somebody has given up for this sink (I3: on purpose, and counted); returns how many that are.
     fn skip(&self, part: &mut Part) -> usize {
-        let skipped = part.pass_below(self.flow.skipped());
+        let until = self.flow.skipped();
+        for record in part
+            .records()
+            .iter()
+            .take_while(|record| record.seq < until)
+        {
+            self.progress.exclude(record.seq..record.seq + 1);
+        }
+        let skipped = part.pass_below(until);
         if skipped > 0 {
             self.skipped.inc_by(skipped as u64);
             tracing::info!(
@@ -193,7 +202,7 @@ impl Delivery {
     }
 
     fn gives_up(&self, outage: u32) -> bool {
-        self.plan.on_outage == OnOutage::DeadLetter && outage >= self.plan.retry.max_retries
+        self.plan.on_outage == OnOutage::DeadLetter && outage >= self.plan.retry.outage_retries()
     }
 
     fn confirmed(&self, messages: usize, oldest_ms: Option<i64>) {
@@ -232,7 +241,7 @@ impl Delivery {
                     rejected = true;
                     self.count_failure();
                     attempt.refusals += 1;
-                    if attempt.refusals > self.plan.retry.max_retries {
+                    if attempt.refusals > self.plan.retry.rejection_retries() {
                         dead.push(self.entry(attempt, ErrorKind::Rejected, &reason));
                     } else {
                         blocked.get_or_insert(reason);
@@ -291,7 +300,7 @@ impl Delivery {
         let mut dead = Vec::new();
         for mut attempt in part.drain() {
             attempt.refusals += 1;
-            if attempt.refusals > self.plan.retry.max_retries {
+            if attempt.refusals > self.plan.retry.rejection_retries() {
                 dead.push(self.entry(attempt, error.kind(), &error.report()));
             } else {
                 part.put(attempt);

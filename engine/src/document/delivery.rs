@@ -21,6 +21,29 @@ const INTERVAL_MS: RangeInclusive<u64> = 0..=86_400_000;
 /// Attempts after the first.
 const RETRIES: RangeInclusive<u64> = 0..=(u32::MAX as u64);
 
+/// Retries where no number is given: during an outage with `on_outage: dead_letter`, and with a `retry` section that sets only intervals.
+const DEFAULT_RETRIES: u32 = 3;
+
+impl RetryPlan {
+    /// The value of [`max_retries`](Self::max_retries) when it has not been set. A message that a sink rejects then becomes a dead
+    /// letter at once, and [`OnOutage::DeadLetter`] gives up after 3 retries.
+    pub const UNSET: u32 = u32::MAX - 1;
+
+    /// Returns how often a message is retried that the sink has rejected.
+    pub fn rejection_retries(&self) -> u32 {
+        self.explicit_retries().unwrap_or(0)
+    }
+
+    /// Returns how often a write is retried during an outage before [`OnOutage::DeadLetter`] gives up.
+    pub fn outage_retries(&self) -> u32 {
+        self.explicit_retries().unwrap_or(DEFAULT_RETRIES)
+    }
+
+    fn explicit_retries(&self) -> Option<u32> {
+        (self.max_retries != Self::UNSET).then_some(self.max_retries)
+    }
+}
+
 /// Reads how a sink is written to.
 pub(super) fn delivery(
     section: &mut Section<'_>,
@@ -41,7 +64,9 @@ pub(super) fn delivery(
         batch.judge(&Keys::NONE, report);
     }
     if let Some(mut retry) = section.section("retry", report) {
+        let inherited = plan.retry.outage_retries();
         plan.retry = retry_plan(&mut retry, "max_retries", "interval", &plan.retry, report);
+        plan.retry.max_retries = plan.retry.explicit_retries().unwrap_or(inherited);
         if let Some(longest) = retry.duration_ms("interval_max", INTERVAL_MS, report) {
             if longest < plan.retry.interval_ms {
                 let message = format!(
@@ -74,7 +99,7 @@ pub(super) fn delivery(
     plan
 }
 
-/// Reads attempts and the first wait; a first wait beyond the longest raises that.
+/// Reads attempts and the first wait; a first wait beyond the longest raises that. Attempts that are not given stay unset.
 pub(super) fn retry_plan(
     section: &mut Section<'_>,
     retries: &'static str,
@@ -83,9 +108,14 @@ pub(super) fn retry_plan(
     report: &mut Report,
 ) -> RetryPlan {
     let mut plan = defaults.clone();
-    if let Some(retries) = section.number(retries, RETRIES, report) {
-        plan.max_retries = u32::try_from(retries).unwrap_or(u32::MAX);
-    }
+    plan.max_retries = match section.number(retries, RETRIES, report) {
+        Some(retries) => {
+            let retries = u32::try_from(retries).ok();
+            let retries = retries.filter(|retries| *retries != RetryPlan::UNSET);
+            retries.unwrap_or(u32::MAX)
+        }
+        None => RetryPlan::UNSET,
+    };
     if let Some(interval) = section.duration_ms(interval, INTERVAL_MS, report) {
         plan.interval_ms = interval;
         plan.interval_ms_max = plan.interval_ms_max.max(interval);

@@ -13,6 +13,7 @@ use super::{
     node::{Action, Came, MISS, OnError},
     structure::Edge,
 };
+use crate::panics;
 
 /// Metadata of a message that goes on though a node has failed on it: the node. Why stands under the name of the branch, [`ERROR`].
 const ERROR_NODE: &str = "error_node";
@@ -68,6 +69,27 @@ pub(crate) struct Failure {
     pub(crate) is_raw: bool,
     /// Whether nothing is wrong with it, and a person is to decide.
     pub(crate) is_held: bool,
+    pub(crate) cause: FailureCause,
+}
+
+/// What made a message fail.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum FailureCause {
+    /// A step, a decoder or an encoder.
+    Step,
+    /// Validation against a schema.
+    Schema,
+    /// It has crashed the process so many times.
+    Crashes(u8),
+}
+
+/// Calls a step, decoder or encoder. I13: its panic fails this message only.
+fn contained<T>(
+    component: &str,
+    work: impl FnOnce() -> Result<T, TransformError>,
+) -> Result<T, TransformError> {
+    let caught = panics::catch(work);
+    caught.unwrap_or_else(|panic| Err(TransformError::new(format!("the {component} {panic}"))))
 }
 
 impl Evaluated {
@@ -125,8 +147,9 @@ impl Graph {
             return self.admit((at, message), only, out, witness);
         };
         let mut made = Decoded::default();
-        if let Err(error) = decoder.decode(&message, &mut made) {
-            return self.refuse((at, message, error.reason), true, only, out, witness);
+        if let Err(error) = contained("decoder", || decoder.decode(&message, &mut made)) {
+            let how = (true, FailureCause::Step);
+            return self.refuse((at, message, error.reason), how, only, out, witness);
         }
         let parts = made.take();
         if parts.is_empty() {
@@ -136,7 +159,10 @@ impl Graph {
         for part in parts {
             match part.broken {
                 None => self.admit((at, part.message), only, out, witness),
-                Some(reason) => self.refuse((at, part.message, reason), false, only, out, witness),
+                Some(reason) => {
+                    let how = (false, FailureCause::Step);
+                    self.refuse((at, part.message, reason), how, only, out, witness);
+                }
             }
         }
     }
@@ -149,12 +175,17 @@ impl Graph {
         out: &mut Evaluated,
         witness: &mut impl Witness,
     ) {
-        match self.gate.as_ref().map(|gate| gate.admit(&mut message)) {
+        let admission = self.gate.as_ref().map(|gate| {
+            let caught = panics::catch(|| gate.admit(&mut message));
+            caught.unwrap_or_else(|panic| Admission::Refused(format!("schema validation {panic}")))
+        });
+        match admission {
             None | Some(Admission::Enters) => {
                 self.evaluate_from((at, None), message, only, out, witness);
             }
             Some(Admission::Refused(reason)) => {
-                self.refuse((at, message, reason), false, only, out, witness);
+                let how = (false, FailureCause::Schema);
+                self.refuse((at, message, reason), how, only, out, witness);
             }
             // Each sink is written up to there: what delivers to it stops in front of this message.
             Some(Admission::Stops) => {
@@ -170,11 +201,25 @@ impl Graph {
         }
     }
 
+    /// Fails a message that keeps crashing the process, without evaluating it.
+    pub(crate) fn quarantine(
+        &self,
+        (message, is_raw): (Message, bool),
+        (deaths, reason): (u8, String),
+        only: SinkSet,
+        out: &mut Evaluated,
+        witness: &mut impl Witness,
+    ) {
+        let at = self.way_in(&message).map_or(self.sources[0], |(at, _)| at);
+        let how = (is_raw, FailureCause::Crashes(deaths));
+        self.refuse((at, message, reason), how, only, out, witness);
+    }
+
     /// Notes that a message, or a part of it, does not get beyond the node at which it enters.
     fn refuse(
         &self,
         (at, message, reason): (usize, Message, String),
-        is_raw: bool,
+        (is_raw, cause): (bool, FailureCause),
         only: SinkSet,
         out: &mut Evaluated,
         witness: &mut impl Witness,
@@ -190,6 +235,7 @@ impl Graph {
                 message,
                 is_raw,
                 is_held: false,
+                cause,
             });
         }
     }
@@ -295,7 +341,7 @@ impl<W: Witness> Walk<'_, W> {
                 let goes_on = self.graph.places[at].takes_failures
                     || self.graph.nodes[at].on_error != OnError::Fail;
                 let came = goes_on.then(|| message.clone());
-                match self.apply(at, action, message, outputs) {
+                match contained("step", || self.apply(at, action, message, outputs)) {
                     Ok(Came::Early) => self.reached = true,
                     Ok(Came::Out) => {
                         for (branch, message) in outputs.drain() {
@@ -375,7 +421,7 @@ impl<W: Witness> Walk<'_, W> {
         if let Some(encoder) =
             encoder.filter(|encoder| has_payload(&message) || encoder.takes_changes())
         {
-            message = match encoder.encode(message) {
+            message = match contained("encoder", || encoder.encode(message)) {
                 Ok(message) => message,
                 Err(error) => return self.fail(at, error.reason),
             };
@@ -400,6 +446,7 @@ impl<W: Witness> Walk<'_, W> {
                 message,
                 is_raw: false,
                 is_held: true,
+                cause: FailureCause::Step,
             });
         }
     }
@@ -483,6 +530,10 @@ impl<W: Witness> Walk<'_, W> {
                 message: original.clone(),
                 is_raw: false,
                 is_held: false,
+                cause: match self.graph.infos[at].kind {
+                    "validate" => FailureCause::Schema,
+                    _ => FailureCause::Step,
+                },
             });
         }
     }

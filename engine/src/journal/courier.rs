@@ -107,7 +107,13 @@ impl Courier {
                 .enable_all()
                 .build();
             match runtime {
-                Ok(runtime) => runtime.block_on(work(factory, name, &dir, given, &worker, tell)),
+                Ok(runtime) => {
+                    let work = work(factory, name, &dir, given, &worker, tell);
+                    // I13: writers of the log wait for this thread, and must learn that it is gone.
+                    if let Err(panic) = crate::panics::catch(|| runtime.block_on(work)) {
+                        worker.fail(&format!("the client of the remote buffer {panic}"));
+                    }
+                }
                 Err(error) => drop(tell.send(Err(error.to_string()))),
             }
             // Nobody waits for what will not be done.

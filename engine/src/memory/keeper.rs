@@ -10,7 +10,7 @@ use std::{
 use bytes::Bytes;
 use hermod_sdk::{Batch, ConnectorError, ErrorKind, Message, Record, Text, TransformError};
 use hermod_wal::{ReadLimit, Seq, StreamId};
-use tokio::sync::{Mutex, OwnedMutexGuard};
+use tokio::sync::{Mutex, OwnedMutexGuard, watch};
 
 use super::{Desk, Reader, Resident, Store, Writer, desk::Moment, store::Step};
 use crate::{
@@ -21,8 +21,10 @@ use crate::{
     keys,
     log::{DataLog, LogError},
     metrics::Metrics,
+    panics::{self, Panic},
     progress::Progress,
     status::Board,
+    stop::Stop,
 };
 
 /// Kind of the entry that says how far the node has come.
@@ -67,6 +69,8 @@ struct Inner {
     stream: StreamId,
     /// What it has when it is at work.
     work: Shared<Option<Arc<Mutex<Work>>>>,
+    /// Set if its timer task has panicked.
+    timer_panic: watch::Sender<Option<Panic>>,
 }
 
 /// What a node has at work.
@@ -111,12 +115,27 @@ impl Keeper {
             setup,
             stream,
             work: Shared::default(),
+            timer_panic: watch::Sender::new(None),
         })))
     }
 
     /// Returns its index among the sinks.
     pub(crate) fn index(&self) -> usize {
         self.0.setup.index
+    }
+
+    /// Returns the stream that holds its state.
+    pub(crate) fn stream(&self) -> StreamId {
+        self.0.stream
+    }
+
+    /// Fails once the step's timer task has panicked (I13).
+    pub(crate) async fn supervise_timer(self) -> Result<(), Stop> {
+        let mut changes = self.0.timer_panic.subscribe();
+        let waited = changes.wait_for(Option::is_some).await;
+        let panic = waited.ok().and_then(|panic| *panic);
+        let step = format!("step `{}`", self.0.setup.resident.node);
+        panic.map_or(Ok(()), |panic| Err(panic.stop(&step)))
     }
 
     /// Waits until the node has done what it is at, and lets it do nothing more; nothing if it is not at work.
@@ -339,7 +358,8 @@ impl Inner {
         }
         work.store.try_out();
         let taken = self.at_desk(work, moment, |desk| {
-            self.setup.resident.work.take(message, desk)
+            let taken = panics::catch(|| self.setup.resident.work.take(message, desk));
+            taken.unwrap_or_else(|panic| Err(TransformError::new(format!("the step {panic}"))))
         });
         // What came of one message is written at once, with the rest of its number.
         let taken = taken.and_then(|()| {
@@ -357,11 +377,12 @@ impl Inner {
         }
         if let Err(error) = taken {
             work.store.take_back();
+            self.setup.progress.exclude(record.seq..record.seq + 1);
             work.out.truncate(out);
             work.waiting = waiting + record.message.size() + 64;
             let node = &self.setup.resident.node;
             tracing::warn!(
-                workflow = %self.setup.workflow, %node, message = %record.message.id,
+                workflow = %self.setup.workflow, %node, message_id = %record.message.id,
                 reason = %error.reason, "message became a dead letter"
             );
             work.letters.push(dead_letter::Entry {
@@ -516,7 +537,15 @@ impl Inner {
         loop {
             tokio::time::sleep(TICK).await;
             let mut work = work.lock().await;
-            let passed = self.pass_time(&mut work).await;
+            let passed = match panics::catch_async(self.pass_time(&mut work)).await {
+                Ok(passed) => passed,
+                Err(panic) => {
+                    // Its state may be half changed, and must not be written.
+                    work.is_in_doubt = true;
+                    self.timer_panic.send_replace(Some(panic));
+                    return;
+                }
+            };
             let was_told = std::mem::replace(&mut is_told, passed.is_err());
             if let Some(error) = passed.err().filter(|_| !was_told) {
                 tracing::warn!(

@@ -8,6 +8,7 @@ use tokio::sync::mpsc;
 use super::{CHUNK, TURN, Versions};
 use crate::{
     buffer::{Entry, Found, ReadError, Reader},
+    crash_guard::CrashWatch,
     stop::Stop,
     tasks::Tasks,
 };
@@ -32,7 +33,7 @@ impl Drop for Task {
 }
 
 impl Ahead {
-    pub(crate) fn of(reader: Reader, versions: Versions) -> Self {
+    pub(crate) fn of(reader: Reader, versions: Versions, crash_watch: Option<CrashWatch>) -> Self {
         if !versions.may_take_long() {
             return Self::Buffer(reader);
         }
@@ -41,7 +42,7 @@ impl Ahead {
         let over = reading.cancelled().clone();
         reading.spawn("ahead", async move {
             tokio::select! {
-                () = read(reader, &versions, &sender) => {}
+                () = read(reader, (&versions, crash_watch.as_ref()), &sender) => {}
                 () = over.cancelled() => {}
             }
         });
@@ -58,7 +59,9 @@ impl Ahead {
             Self::Task(task) => match task.found.recv().await {
                 Some(found) => Ok(found?),
                 // Behind an error nobody asks for more.
-                None => Err(Stop::failed("reading the buffer has ended".to_owned())),
+                None => Err(Stop::failed(
+                    "the task that reads the buffer has died; see stderr",
+                )),
             },
         }
     }
@@ -67,12 +70,16 @@ impl Ahead {
 /// Hands on what it reads, until an error.
 async fn read(
     mut reader: Reader,
-    versions: &Versions,
+    (versions, crash_watch): (&Versions, Option<&CrashWatch>),
     sender: &mpsc::Sender<Result<Found, ReadError>>,
 ) {
     loop {
         let mut found = reader.read(CHUNK).await;
-        if let Ok(Found::Entries(entries)) = &mut found {
+        // A crash while parsing here could not be attributed to its record.
+        let is_watched = |entry: &Entry| crash_watch.is_some_and(|watch| watch.covers(entry.seq));
+        if let Ok(Found::Entries(entries)) = &mut found
+            && !entries.first().is_some_and(is_watched)
+        {
             read_json(entries, versions).await;
         }
         let is_over = found.is_err();

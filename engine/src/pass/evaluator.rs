@@ -1,27 +1,29 @@
 //! Evaluates chunks of the buffer: graph, replay targets, and dead letters of failing nodes.
 
 mod asking;
+mod guarded;
 mod notes;
 
-use std::{
-    sync::Arc,
-    time::{Duration, Instant},
-};
+use std::{sync::Arc, time::Instant};
 
 use hermod_sdk::{Position, Record, Text};
 use prometheus::IntCounter;
 
-use super::preparation::{prepare, prepare_encoders};
+use super::{
+    failures::{FailedMessage, FailureRecorder},
+    preparation::{prepare, prepare_encoders},
+};
 use crate::{
-    backoff::Backoff,
     buffer::Entry,
-    clock,
-    dead_letter::{self, APPROVAL, DeadLetters, Origin, UNDECODED},
+    compute::ComputePool,
+    crash_guard::CrashWatch,
+    dead_letter::DeadLetters,
     envelope::{Replay, ReplayOf, Target},
-    graph::{Evaluated, Failure, SinkSet},
-    log::LogError,
+    graph::{Evaluated, SinkSet},
     metrics::Metrics,
+    panics,
     pass::{TURN, Together, Transactions, Version, Versions, Work},
+    progress::Progress,
     source_position,
     status::Board,
     stop::Stop,
@@ -29,9 +31,6 @@ use crate::{
     tap::{Look, Tapped, Taps},
 };
 use notes::Notes;
-
-/// Dead letters of one chunk that have a line each in the node's log: a body can have a hundred thousand broken rows.
-const LOGGED_MAX: usize = 20;
 
 /// What a chunk of the buffer became.
 pub(crate) struct Chunk {
@@ -64,17 +63,25 @@ impl Chunk {
 
 /// One per pass and one per sink that lags.
 pub(crate) struct Evaluator {
+    /// Absent while it is on a compute thread.
+    graph: Option<Box<GraphEvaluator>>,
+    /// Absent if the graph only leads messages to sinks.
+    compute: Option<Arc<ComputePool>>,
+    is_busy: bool,
+    failures: FailureRecorder,
+}
+
+/// The part of an evaluator that runs the steps. It writes nothing to the log, since it may outlast its workflow by one message.
+struct GraphEvaluator {
     versions: Versions,
     only_replays: bool,
     transactions: Transactions,
     sinks: Arc<[Text]>,
-    dead_letters: Option<DeadLetters>,
+    crash_watch: Option<CrashWatch>,
     board: Board,
     metrics: Metrics,
     workflow: Text,
-    processed: IntCounter,
     filtered: IntCounter,
-    errors: IntCounter,
     taps: Arc<Taps>,
     // Only the shared pass counts messages as such; a sink that catches up sees them a second time.
     counts: bool,
@@ -88,7 +95,7 @@ pub(crate) struct Evaluator {
 struct Into<'a> {
     /// By sink.
     records: &'a mut [Vec<Record>],
-    failures: &'a mut Vec<(Failure, Option<ReplayOf>)>,
+    failures: &'a mut Vec<FailedMessage>,
 }
 
 /// What evaluators of one workflow share.
@@ -105,23 +112,62 @@ pub(crate) struct EvaluatorContext {
     pub(crate) workflow: Text,
     pub(crate) source: Text,
     pub(crate) taps: Arc<Taps>,
+    pub(crate) progress: Arc<Progress>,
+    pub(crate) compute: Arc<ComputePool>,
+    pub(crate) crash_watch: Option<CrashWatch>,
 }
 
 impl Evaluator {
     pub(crate) fn new(cx: EvaluatorContext, counts: bool) -> Self {
-        let metrics = &cx.metrics;
-        let source = [&*cx.workflow, &*cx.source];
         Self {
-            processed: metrics.processed.with_label_values(&source),
-            filtered: metrics.filtered.with_label_values(&[&*cx.workflow]),
-            errors: metrics
-                .errors
-                .with_label_values(&[source[0], source[1], "transform"]),
+            compute: cx.versions.computes().then(|| cx.compute.clone()),
+            is_busy: false,
+            failures: FailureRecorder::new(&cx),
+            graph: Some(Box::new(GraphEvaluator::new(cx, counts))),
+        }
+    }
+
+    /// Returns how many of the first entries are evaluated together.
+    pub(crate) fn together(&self, entries: &[Entry]) -> usize {
+        let graph = self.graph.as_ref();
+        graph.map_or(entries.len(), |graph| graph.together(entries))
+    }
+
+    /// Evaluates entries for the sinks of `only`; dead letters of failing nodes are on disk on return.
+    ///
+    /// Not cancel-safe: a caller that gives up must stop for good.
+    pub(crate) async fn evaluate(
+        &mut self,
+        entries: Vec<Entry>,
+        only: SinkSet,
+    ) -> Result<Chunk, Stop> {
+        let interrupted = || Stop::failed("an earlier evaluation of the steps was interrupted");
+        let mut graph = self.graph.take().ok_or_else(interrupted)?;
+        let evaluation = async move {
+            let evaluated = graph.evaluate(entries, only).await;
+            (graph, evaluated)
+        };
+        let (graph, evaluated) = match &self.compute {
+            // I13: nobody knows in advance what a message will cost, so no step runs on the runtime's threads.
+            Some(pool) => pool.run(Box::pin(evaluation), &mut self.is_busy).await?,
+            None => evaluation.await,
+        };
+        self.graph = Some(graph);
+        let (chunk, failures) = evaluated?;
+        self.failures.record(failures).await?;
+        Ok(chunk)
+    }
+}
+
+impl GraphEvaluator {
+    fn new(cx: EvaluatorContext, counts: bool) -> Self {
+        Self {
+            filtered: cx.metrics.filtered.with_label_values(&[&*cx.workflow]),
+            crash_watch: cx.crash_watch.filter(|_| cx.versions.computes()),
             versions: cx.versions,
             only_replays: cx.only_replays,
             transactions: cx.transactions,
             sinks: cx.sinks,
-            dead_letters: cx.dead_letters,
             board: cx.board,
             metrics: cx.metrics,
             workflow: cx.workflow,
@@ -136,23 +182,25 @@ impl Evaluator {
 
     /// Returns how many of the first entries are evaluated together: one that is packed may hold far more than it takes, and goes
     /// by itself (I9).
-    pub(crate) fn together(&self, entries: &[Entry]) -> usize {
+    fn together(&self, entries: &[Entry]) -> usize {
         let is_packed = |entry: &Entry| {
             let version = self.versions.of(entry.seq);
             let decoder = version.and_then(|version| version.graph.decoder_of(&entry.message));
-            decoder
-                .is_some_and(|decoder| self.is_decoded(entry) && decoder.is_packed(&entry.message))
+            let decoder = decoder.filter(|_| self.is_decoded(entry));
+            decoder.is_some_and(|decoder| {
+                panics::catch(|| decoder.is_packed(&entry.message)).unwrap_or(true)
+            })
         };
         let first = entries.iter().position(is_packed);
         first.unwrap_or(entries.len()).max(1).min(entries.len())
     }
 
-    /// Evaluates entries for the sinks of `only`; dead letters of failing nodes are on disk on return.
-    pub(crate) async fn evaluate(
+    /// Evaluates entries for the sinks of `only`.
+    async fn evaluate(
         &mut self,
         entries: Vec<Entry>,
         only: SinkSet,
-    ) -> Result<Chunk, Stop> {
+    ) -> Result<(Chunk, Vec<FailedMessage>), Stop> {
         let expected = |sink| usize::from(only.contains(sink)) * entries.len();
         let sinks = 0..self.sinks.len();
         let mut records: Vec<Vec<Record>> = sinks
@@ -165,9 +213,7 @@ impl Evaluator {
                 .filter_map(|entry| entry.message.position.as_ref()),
         );
         let together = self.together_in(&entries);
-        if self.counts {
-            self.processed.inc_by(entries.len() as u64);
-        }
+        let computes = self.versions.computes();
         let mut failures = Vec::new();
         let mut turn = Instant::now();
         // A chunk is mostly of one version; its counts are added up before they are published.
@@ -198,13 +244,17 @@ impl Evaluator {
                 records: &mut records,
                 failures: &mut failures,
             };
-            if version.asks {
-                let (behind, way) = (entries.as_slice(), (&*version, only));
-                self.evaluate_asking(entry, behind, way, &mut into).await?;
+            let (behind, way) = (entries.as_slice(), (&*version, only));
+            if let Some(key) = self.crash_key(&entry) {
+                self.evaluate_guarded((entry, key), behind, way, &mut into)
+                    .await?;
+            } else if version.asks {
+                self.evaluate_asking((entry, None), behind, way, &mut into)
+                    .await?;
             } else {
                 self.evaluate_one(entry, &version, only, &mut into);
             }
-            if version.graph.may_take_long() && turn.elapsed() > TURN {
+            if computes && turn.elapsed() > TURN {
                 // Others have their turn, however long a program works on each message.
                 tokio::task::yield_now().await;
                 turn = Instant::now();
@@ -213,13 +263,13 @@ impl Evaluator {
         }
         self.end(present.as_deref());
         self.out.facts.forget();
-        self.dead_letter(failures).await?;
-        Ok(Chunk {
+        let chunk = Chunk {
             records,
             next,
             position,
             together,
-        })
+        };
+        Ok((chunk, failures))
     }
 
     /// Returns what belongs together in a sink, too.
@@ -325,9 +375,17 @@ impl Evaluator {
         for (messages, into) in self.out.to.iter_mut().zip(into.records.iter_mut()) {
             into.extend(messages.drain(..).map(|message| Record { seq, message }));
         }
-        let failures = self.out.failures.drain(..);
-        into.failures.extend(failures.map(|failure| (failure, of)));
+        self.take_failures(seq, of, into);
         true
+    }
+
+    fn take_failures(&mut self, seq: u64, replay_of: Option<ReplayOf>, into: &mut Into<'_>) {
+        let failures = self.out.failures.drain(..).map(|failure| FailedMessage {
+            seq,
+            failure,
+            replay_of,
+        });
+        into.failures.extend(failures);
     }
 
     fn named(&self, names: &[Text], only: SinkSet) -> SinkSet {
@@ -372,129 +430,5 @@ impl Evaluator {
                     .inc_by(errors);
             }
         });
-    }
-
-    /// Writes the failures as dead letters, trying as long as the log has no room.
-    async fn dead_letter(
-        &mut self,
-        failures: Vec<(Failure, Option<ReplayOf>)>,
-    ) -> Result<(), Stop> {
-        if failures.is_empty() {
-            return Ok(());
-        }
-        self.errors.inc_by(failures.len() as u64);
-        let Some(dead_letters) = &self.dead_letters else {
-            let reason = failures
-                .into_iter()
-                .next()
-                .map_or_else(String::new, |(failure, _)| failure.reason);
-            return Err(Stop::failed(format!(
-                "a node failed on a message and there is no log for dead letters: {reason}"
-            )));
-        };
-        let time_ms = clock::now_ms();
-        let entries: Vec<_> = failures
-            .into_iter()
-            .map(|(failure, replay_of)| dead_letter::Entry {
-                sinks: names(&self.sinks, failure.sinks),
-                message: failure.message,
-                origin: Origin::Node(failure.node),
-                kind: Text::from_static(match (failure.is_held, failure.is_raw) {
-                    (true, _) => APPROVAL,
-                    (false, true) => UNDECODED,
-                    (false, false) => "transform",
-                }),
-                reason: failure.reason,
-                attempts: 1,
-                time_ms,
-                replay_of,
-            })
-            .collect();
-        if let Some(more) = entries
-            .len()
-            .checked_sub(LOGGED_MAX)
-            .filter(|more| *more > 0)
-        {
-            tracing::warn!(workflow = %self.workflow, more, "messages became dead letters; the first of them follow");
-        }
-        for (index, entry) in entries.iter().enumerate() {
-            if index < LOGGED_MAX {
-                tracing::warn!(
-                    workflow = %self.workflow, message = %entry.message.id, origin = %entry.origin,
-                    reason = %entry.reason, "message became a dead letter"
-                );
-            }
-            for sink in &entry.sinks {
-                self.metrics
-                    .dead_letters
-                    .with_label_values(&[&*self.workflow, &**sink])
-                    .inc();
-            }
-        }
-        store_dead_letters(
-            dead_letters,
-            &entries,
-            &self.board,
-            &self.metrics,
-            &self.workflow,
-        )
-        .await
-    }
-}
-
-fn names(sinks: &[Text], set: SinkSet) -> Vec<Text> {
-    let named = sinks
-        .iter()
-        .enumerate()
-        .filter(|(sink, _)| set.contains(*sink));
-    named.map(|(_, name)| name.clone()).collect()
-}
-
-/// Writes dead letters; as long as the log is full it waits and tries again, and nothing is acknowledged.
-pub(crate) async fn store_dead_letters(
-    dead_letters: &DeadLetters,
-    entries: &[dead_letter::Entry],
-    board: &Board,
-    metrics: &Metrics,
-    workflow: &Text,
-) -> Result<(), Stop> {
-    let mut rest = entries;
-    while !rest.is_empty() {
-        let (run, others) = rest.split_at(dead_letter::run_of(rest));
-        store_run(dead_letters, run, board, metrics, workflow).await?;
-        rest = others;
-    }
-    Ok(())
-}
-
-async fn store_run(
-    dead_letters: &DeadLetters,
-    entries: &[dead_letter::Entry],
-    board: &Board,
-    metrics: &Metrics,
-    workflow: &Text,
-) -> Result<(), Stop> {
-    let mut backoff = Backoff::new(Duration::from_millis(100), Duration::from_secs(10));
-    let mut explained = false;
-    loop {
-        match dead_letters.write(entries).await {
-            Ok(()) => {
-                if explained {
-                    board.explain(None);
-                }
-                return Ok(());
-            }
-            Err(error @ LogError::Full(_)) => {
-                metrics
-                    .dead_letter_errors
-                    .with_label_values(&[&**workflow, ""])
-                    .inc();
-                tracing::error!(%workflow, %error, "dead letters cannot be stored; waiting for room");
-                board.explain(Some(format!("dead letters cannot be stored: {error}")));
-                explained = true;
-                tokio::time::sleep(backoff.next_delay()).await;
-            }
-            Err(error @ LogError::Failed(_)) => return Err(Stop::failed(error.to_string())),
-        }
     }
 }

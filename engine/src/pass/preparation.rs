@@ -8,6 +8,7 @@ use hermod_sdk::{ConnectorError, Message, Policy, Text};
 use crate::{
     backoff::Backoff,
     graph::{Graph, SinkSet},
+    panics,
     status::Board,
     stop::Stop,
 };
@@ -18,7 +19,9 @@ pub(super) async fn prepare(
     message: &Message,
     shown: (&Board, &Text),
 ) -> Result<(), Stop> {
-    settle(|| decoder.prepare(message), "decoded", shown).await
+    // I13: after a panic on this message, decoding it fails as well and makes it a dead letter.
+    let prepared = panics::catch_async(settle(|| decoder.prepare(message), "decoded", shown));
+    prepared.await.unwrap_or(Ok(()))
 }
 
 /// Waits until the encoders of some sinks have what they need.

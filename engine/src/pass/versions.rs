@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use super::reauthenticating::ReauthenticatingLookups;
 use crate::{
     document::SinkPlan,
     graph::Graph,
@@ -40,9 +41,14 @@ impl Versions {
 
     /// Tells nodes that look something up who can be asked.
     pub(crate) fn connect(&self, asked: &[SinkPlan]) {
-        self.0
-            .iter()
-            .for_each(|version| version.graph.connect(asked));
+        let asked = asked.iter().map(|plan| SinkPlan {
+            factory: Arc::new(ReauthenticatingLookups(plan.factory.clone())),
+            ..plan.clone()
+        });
+        let asked: Vec<_> = asked.collect();
+        for version in &*self.0 {
+            version.graph.connect(&asked);
+        }
     }
 
     /// Returns the version under which a message was accepted.
@@ -55,6 +61,11 @@ impl Versions {
     pub(super) fn may_take_long(&self) -> bool {
         let mut versions = self.0.iter();
         versions.any(|version| version.graph.may_take_long())
+    }
+
+    /// Returns whether any version does work that belongs on a compute thread.
+    pub(super) fn computes(&self) -> bool {
+        self.0.iter().any(|version| version.graph.computes())
     }
 
     /// Returns the version under which messages are accepted now.

@@ -189,7 +189,12 @@ impl Pipeline {
     }
 
     /// Ends everything after a failure; cursors that moved are still written.
-    async fn fail(&self, parts: &mut Parts, part: &str, stop: Stop) -> Result<State, Stop> {
+    pub(super) async fn fail(
+        &self,
+        parts: &mut Parts,
+        part: &str,
+        stop: Stop,
+    ) -> Result<State, Stop> {
         tracing::debug!(workflow = %self.shared.plan.id, part, %stop, "a part ended the workflow");
         for ingress in &self.shared.ingresses {
             ingress.gate().close().await;

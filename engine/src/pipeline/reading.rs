@@ -11,6 +11,7 @@ use crate::{
     intake::{self, Intake, Looks},
     keys,
     oversized::Oversized,
+    panics,
     probes::Probes,
     stamp::Stamp,
     stop::Stop,
@@ -89,6 +90,7 @@ impl Pipeline {
             ),
             stop: self.stop_intake.clone(),
             transactions,
+            is_in_transaction: transactions,
             looks: Looks::new(),
             turn: self.turn.clone(),
             compared: plan
@@ -104,7 +106,7 @@ impl Pipeline {
                 () = stop.cancelled() => false,
             };
             let result = if begun && probes.source(&id, &*tested).await {
-                intake.run().await?
+                panics::supervise(&format!("source `{id}`"), intake.run()).await?
             } else {
                 intake::Ended::default()
             };

@@ -1,1 +1,179 @@
-//! Placeholder.
+//! Faults stay local (I13), as seen from outside the binary.
+
+use std::{fs, path::Path};
+
+use hermod_testkit::{Answer, Http};
+use serde_json::{Value, json};
+
+use crate::{
+    documents::{directory_with, webhook_to_file},
+    http::{get, post},
+    process::{Node, run_json, text, wait_for},
+};
+
+/// A webhook that leads through one step to a file.
+fn with_step(kind: &str, config: &Value) -> Value {
+    let mut document = webhook_to_file();
+    let workflow = &mut document["workflow"];
+    let step = json!({"id": "step", "type": kind, "config": config});
+    workflow["nodes"].as_array_mut().unwrap().push(step);
+    workflow["edges"] = json!([
+        {"id": "a", "source_id": "in", "target_id": "step"},
+        {"id": "b", "source_id": "step", "target_id": "out"},
+    ]);
+    document
+}
+
+fn dead_letters(directory: &Path, count: usize) -> Vec<Value> {
+    wait_for("dead letters", || {
+        let list = run_json(directory, &["dlq", "list", "--output", "json"]);
+        let letters = list["letters"].as_array().cloned();
+        letters.filter(|letters| letters.len() == count)
+    })
+}
+
+#[test]
+fn a_rejected_message_is_retried_only_if_the_document_asks_for_it() {
+    for (of_workflow, of_sink, attempts) in [
+        (json!({}), json!({}), 1),
+        (json!({"max_retries": 1}), json!({}), 2),
+        (json!({}), json!({"retry": {"interval": "1ms"}}), 4),
+        (
+            json!({"max_retries": 1}),
+            json!({"retry": {"interval": "1ms"}}),
+            2,
+        ),
+    ] {
+        let mut document = webhook_to_file();
+        let workflow = document["workflow"].as_object_mut().unwrap();
+        workflow.remove("max_retries");
+        workflow.extend(of_workflow.as_object().unwrap().clone());
+        let sink = document["sinks"][0].as_object_mut().unwrap();
+        sink.extend(of_sink.as_object().unwrap().clone());
+        let directory = directory_with(&document);
+        let node = Node::run(directory.path(), "w.json");
+        assert_eq!(post(node.address, "in", b"two\nlines").status, 200);
+        assert_eq!(dead_letters(directory.path(), 1)[0]["attempts"], attempts);
+    }
+}
+
+#[test]
+fn schema_failures_are_logged_as_errors_without_values_and_are_not_counted_as_processed() {
+    let schema = json!({"properties": {"n": {"type": "integer"}}});
+    let directory = directory_with(&with_step("validate", &json!({"schema": schema})));
+    let node = Node::run(directory.path(), "w.json");
+    for _ in 0..3 {
+        let body = br#"{"n": "confidential"}"#;
+        assert_eq!(post(node.address, "in", body).status, 200);
+    }
+    assert_eq!(post(node.address, "in", br#"{"n": 1}"#).status, 200);
+    let line = node.wait_for_log("message failed schema validation and became a dead letter");
+    assert_eq!(line["level"].as_str().unwrap().to_lowercase(), "error");
+    let processed = "messages_processed_total{source_id=\"hook\",workflow_id=\"orders\"} 1\n";
+    wait_for("one success", || {
+        let metrics = text(&get(node.address, "/metrics").body);
+        metrics.contains(processed).then_some(())
+    });
+    assert!(!node.errors().contains("confidential"));
+}
+
+#[test]
+fn a_secret_file_is_read_again_after_an_authentication_failure() {
+    let target = Http::start_with(|seen| match seen.header("authorization") {
+        Some("Bearer new") => Answer::status(200),
+        _ => Answer::status(401),
+    });
+    let mut document = webhook_to_file();
+    let auth = json!({"type": "bearer", "token": "${file:token}"});
+    let config = json!({"url": target.url("/"), "auth": auth});
+    document["sinks"] = json!([{"id": "file", "type": "http", "config": config}]);
+    let directory = directory_with(&document);
+    fs::write(directory.path().join("token"), "old").unwrap();
+    let node = Node::run(directory.path(), "w.json");
+    assert_eq!(post(node.address, "in", b"{}").status, 200);
+    let was_sent = |token| {
+        let seen = target.seen();
+        let mut sent = seen.iter().map(|seen| seen.header("authorization"));
+        sent.any(|sent| sent == Some(token)).then_some(())
+    };
+    wait_for("the old token", || was_sent("Bearer old"));
+    fs::write(directory.path().join("token"), "new").unwrap();
+    wait_for("the new token", || was_sent("Bearer new"));
+    node.stop();
+}
+
+#[cfg(feature = "lua")]
+mod scripts {
+    use std::time::Duration;
+
+    use super::*;
+    use crate::documents::lines;
+
+    /// Spins on a message with `spin`, until its time limit; first allocates 100 MB if it has `grow`.
+    const SCRIPT: &str = "local kept = {}\n\
+        if msg.grow then for i = 1, 100 do kept[i] = string.rep('x', 1000000 + i) end end\n\
+        while msg.spin do end";
+
+    fn directory() -> tempfile::TempDir {
+        directory_with(&with_step("lua", &json!({"script": SCRIPT})))
+    }
+
+    #[test]
+    fn i13_probes_and_ingest_answer_while_a_script_spins_with_one_runtime_thread() {
+        let directory = directory();
+        let mut command = crate::process::hermod(directory.path());
+        command.env("TOKIO_WORKER_THREADS", "1");
+        let node = Node::started(command, directory.path(), &["run", "w.json"]);
+        assert_eq!(post(node.address, "in", br#"{"spin": true}"#).status, 200);
+        for _ in 0..3 {
+            assert_eq!(get(node.address, "/livez").status, 200);
+            assert_eq!(post(node.address, "in", b"{}").status, 200);
+        }
+        // All were answered before the script had used up its time.
+        assert!(!node.errors().contains("became a dead letter"));
+        node.wait_for_log("message became a dead letter");
+    }
+
+    #[test]
+    fn i13_a_slow_message_is_not_quarantined_by_kills_in_quick_succession() {
+        let directory = directory();
+        let mut node = Node::run(directory.path(), "w.json");
+        assert_eq!(post(node.address, "in", br#"{"spin": true}"#).status, 200);
+        for lifetime in [100, 20, 280, 20, 20, 400, 400, 400, 0, 0, 0, 300] {
+            std::thread::sleep(Duration::from_millis(lifetime));
+            node.kill();
+            node = Node::run(directory.path(), "w.json");
+        }
+        assert_eq!(dead_letters(directory.path(), 1)[0]["kind"], "transform");
+    }
+
+    #[test]
+    fn i13_a_message_that_gets_the_process_killed_for_its_memory_is_quarantined() {
+        let directory = directory();
+        let out = directory.path().join("out.ndjson");
+        let mut node = Node::run(directory.path(), "w.json");
+        let limit = resident_bytes(&node) + (90 << 20);
+        let poison = br#"{"grow": true, "spin": true}"#;
+        for body in [&poison[..], br#"{"n":1}"#] {
+            assert_eq!(post(node.address, "in", body).status, 200);
+        }
+        // The test plays the OOM killer.
+        wait_for("the message after it", || {
+            if resident_bytes(&node) > limit {
+                node.kill();
+                node = Node::run(directory.path(), "w.json");
+            }
+            (!lines(&out).is_empty()).then_some(())
+        });
+        assert_eq!(dead_letters(directory.path(), 1)[0]["kind"], "quarantined");
+        assert_eq!(lines(&out), [r#"{"n":1}"#]);
+    }
+
+    fn resident_bytes(node: &Node) -> u64 {
+        let status = fs::read_to_string(format!("/proc/{}/status", node.id())).unwrap();
+        let mut words = status
+            .split_whitespace()
+            .skip_while(|word| *word != "VmRSS:");
+        words.nth(1).unwrap().parse::<u64>().unwrap() << 10
+    }
+}

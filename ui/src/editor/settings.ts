@@ -172,7 +172,7 @@ const WORKFLOW: Schema = {
     },
     dead_letter_sink_id: { description: text.letterSink },
     prioritize_dlq: { type: "boolean", default: false, description: text.lettersFirst },
-    max_retries: { type: "integer", default: 3, description: text.retries, "x-advanced": true },
+    max_retries: { type: "integer", description: text.retries, "x-advanced": true },
     retry_interval: { type: "string", default: "100ms", description: text.interval, "x-advanced": true },
     keep: {
       type: "object",

@@ -10,11 +10,12 @@ export const deliveryText = {
   batchWait: "How long a batch that is not full waits for more, such as `250ms` or `10s`.",
   retry:
     "What happens to a message that the sink refuses. A workflow can have defaults of its own: `max_retries` and `retry_interval`.",
-  retries: "How often it is tried again before it becomes a dead letter.",
+  retries:
+    "How often it is retried before it becomes a dead letter. By default it is not; if you set only an interval here, 3 times.",
   interval: "First wait; it doubles each time, with jitter.",
   intervalMax: "Longest wait.",
   outageWait: "Messages wait until the sink is back.",
-  outageDead: "Messages are given up after `max_retries`.",
+  outageDead: "Messages are given up after `max_retries` retries, 3 by default.",
   outage: "What happens while the sink is away.",
   slowLag: "The sink falls behind and catches up from the buffer.",
   slowBlock: "The source waits for the sink.",

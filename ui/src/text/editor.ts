@@ -84,7 +84,7 @@ export const settingsText = {
   require: "The least that every sink must promise. The workflow is refused where one gives less.",
   letterSink: "A sink that has a copy of each open dead letter. It stands in no node.",
   lettersFirst: "Whether open dead letters are tried again at each start, before anything new.",
-  retries: "How often a message that a sink refuses is tried again before it becomes a dead letter.",
+  retries: "How often a rejected message is retried before it becomes a dead letter. By default it is not.",
   interval: "First wait before it is tried again; it doubles each time.",
   keep: "Lets messages stay for a while after every sink has them, so that they can be looked at and sent again. They make room first where the disk fills.",
   keepFor: "For how long.",

@@ -12,6 +12,7 @@ use bytes::Bytes;
 
 use crate::format::holding::Holding;
 use crate::format::table::{Entry, Table};
+use crate::quota::{DefaultQuota, QuotaGroup};
 use crate::segment::index::Index;
 use crate::segment::{Active, Pin};
 use crate::seq::ByStream;
@@ -66,6 +67,8 @@ pub(crate) struct Stream {
     pub(crate) declared: bool,
     /// Bytes that its records may take.
     pub(crate) quota_bytes: Option<u64>,
+    /// The quota that it shares with other streams.
+    pub(crate) quota_group: Option<Arc<QuotaGroup>>,
     /// One more than the number of the last batch that rewound it or placed it anew.
     pub(crate) rewound_by: u64,
     pub(crate) arrivals: Vec<ArrivalWaiter>,
@@ -106,6 +109,10 @@ pub(crate) struct Ledger {
     pub(crate) index: Index,
     /// Room that is known to be left, when no more can be made: set while the disk is full.
     pub(crate) known_room: Option<u64>,
+    /// Set once there is a quota group.
+    pub(crate) default_quota: Option<DefaultQuota>,
+    /// Compaction needs the remaining space: ordinary batches wait.
+    pub(crate) compaction_first: bool,
     pub(crate) rooms: Vec<(u64, Signal)>,
     pub(crate) next_waiter: u64,
     pub(crate) counts: Counts,
@@ -123,6 +130,7 @@ impl Stream {
             exists: true,
             declared,
             quota_bytes: None,
+            quota_group: None,
             rewound_by: 0,
             arrivals: Vec::new(),
             runs: tail::Runs::new(),
@@ -159,6 +167,8 @@ impl Ledger {
             active: None,
             index: Index::default(),
             known_room: None,
+            default_quota: None,
+            compaction_first: false,
             rooms: Vec::new(),
             next_waiter: 0,
             counts: Counts::default(),
@@ -229,7 +239,9 @@ impl Ledger {
 
     /// Whether back-pressure has ended: the waiters of `room` are to be woken.
     pub(crate) fn has_room(&self) -> bool {
-        self.phase != Phase::Full && self.tail.pending_bytes <= self.limits.pending / 2
+        self.phase != Phase::Full
+            && !self.compaction_first
+            && self.tail.pending_bytes <= self.limits.pending / 2
     }
 
     pub(crate) fn take_rooms(&mut self) -> Vec<Signal> {

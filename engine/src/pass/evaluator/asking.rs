@@ -9,10 +9,12 @@ use std::time::Instant;
 use hermod_sdk::{ConnectorError, Fact, Lookup, Message, Policy, Text};
 use serde_json::Value;
 
-use super::{Evaluator, Into, TURN};
+use super::{GraphEvaluator, Into, TURN};
 use crate::{
     buffer::Entry,
+    crash_guard::{Evidence, GuardedAttempt},
     graph::{Facts, Graph, SinkSet, Witness},
+    panics,
     pass::{Version, preparation::Outage},
     status::Board,
     stop::Stop,
@@ -21,18 +23,20 @@ use crate::{
 /// Keys that are asked for together at most, but for those of one message.
 const KEYS_MAX: usize = 10_000;
 
-impl Evaluator {
+impl GraphEvaluator {
     /// Evaluates an entry once all answers are there; `behind` are those that follow it.
     pub(super) async fn evaluate_asking(
         &mut self,
-        entry: Entry,
+        (entry, attempt): (Entry, Option<&GuardedAttempt>),
         behind: &[Entry],
         (version, only): (&Version, SinkSet),
         into: &mut Into<'_>,
     ) -> Result<(), Stop> {
         self.out.facts.make_room();
         // Cheap: text and bytes are shared.
-        while !self.evaluate_one(entry.clone(), version, only, into) {
+        while !execute(attempt, || {
+            self.evaluate_one(entry.clone(), version, only, into)
+        }) {
             self.look_ahead(behind, version, only).await;
             let shown = (&self.board, &self.workflow);
             ask(&version.graph, &mut self.out.facts, shown).await?;
@@ -50,9 +54,17 @@ impl Evaluator {
                 break;
             }
             if let Some((is_raw, only)) = self.way(entry, only) {
+                let attempt = match self.crash_watch.as_ref().zip(self.crash_key(entry)) {
+                    // A suspect is evaluated only when it is its turn.
+                    Some((watch, key)) if watch.evidence(key).is_some() => continue,
+                    Some((watch, key)) => Some(watch.attempt_now(Evidence::none(key))),
+                    None => None,
+                };
                 let message = (entry.message.clone(), is_raw);
                 let (graph, out) = (&version.graph, &mut self.out);
-                graph.enter(message, only, out, &mut Unseen);
+                execute(attempt.as_ref(), || {
+                    graph.enter(message, only, out, &mut Unseen)
+                });
                 self.out.undo(filtered);
             }
             if turn.elapsed() > TURN {
@@ -60,6 +72,13 @@ impl Evaluator {
                 turn = Instant::now();
             }
         }
+    }
+}
+
+fn execute<T>(attempt: Option<&GuardedAttempt>, work: impl FnOnce() -> T) -> T {
+    match attempt {
+        Some(attempt) => attempt.execute(work),
+        None => work(),
     }
 }
 
@@ -77,7 +96,8 @@ async fn ask(graph: &Graph, facts: &mut Facts, shown: (&Board, &Text)) -> Result
         })?;
         let keys: Vec<Vec<Value>> = wanted.iter().map(|one| one.values.clone()).collect();
         let what = format!("node `{id}` has no answer of source `{source}`");
-        let found = find(&**asked, &keys, &what, shown).await?;
+        let finding = find(&**asked, &keys, &what, shown);
+        let found = panics::supervise(&format!("the lookup of step `{id}`"), finding).await?;
         if found.len() != keys.len() {
             let (answers, keys) = (found.len(), keys.len());
             let message = format!("source `{source}` gave {answers} answers for {keys} keys");

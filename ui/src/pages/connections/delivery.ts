@@ -60,7 +60,6 @@ function ofSinks(connector: Connector | undefined): Schema {
         properties: {
           max_retries: {
             type: "integer",
-            default: 3,
             description: text.retries,
           },
           interval: {

@@ -38,7 +38,14 @@ fn payload<'a>(buffer: &'a [u8], step: &Step) -> &'a [u8] {
 
 impl Ledger {
     /// Checks a batch, gives it its place and its records their numbers. After an error nothing has changed.
-    pub(crate) fn append(&mut self, mut batch: Batch) -> Result<Accepted, AppendError> {
+    pub(crate) fn append(&mut self, batch: Batch) -> Result<Accepted, AppendError> {
+        if self.compaction_first && self.phase == Phase::Open && !batch.reserved {
+            return Err(AppendError::Busy);
+        }
+        self.accept(batch)
+    }
+
+    fn accept(&mut self, mut batch: Batch) -> Result<Accepted, AppendError> {
         self.admit(&batch)?;
         let mut drafts = std::mem::take(&mut self.scratch);
         drafts.clear();
@@ -140,6 +147,9 @@ impl Ledger {
             return Ok(());
         };
         let (bytes, before) = (draft.held.bytes, stream.appended.bytes);
+        if let Some(group) = stream.quota_group.as_ref().filter(|_| bytes > before) {
+            self.check_group(group, draft.stream, bytes - before)?;
+        }
         match stream.quota_bytes {
             Some(max) if bytes > max && bytes > before => Err(AppendError::StreamFull {
                 stream: draft.stream,
@@ -171,7 +181,7 @@ impl Ledger {
         {
             return Some(Err(AppendError::TableFull));
         }
-        Some(self.append(batch))
+        Some(self.accept(batch))
     }
 
     /// Mark of a stream for [`append_moved`](Self::append_moved); `None` while a rewind of it is not decided.

@@ -1,0 +1,104 @@
+//! Reopens a sink after an authentication failure, so that `${file:…}` secrets are read again.
+
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use hermod_sdk::{
+    Batch, Committed, ConnectorError, ErrorKind, Host, Policy, Sink, SinkContext, SinkFactory,
+    Written,
+};
+
+/// The kind of a sink that an embedding program passes as an object. It cannot be opened a second time.
+pub const OBJECT_SINK_KIND: &str = "embedded";
+
+/// A sink that is closed and opened again before the first call that follows an [`ErrorKind::Auth`] error. If opening fails, that
+/// call fails, so backoff, the circuit breaker and `on_outage` apply as for any write.
+pub(super) struct ReauthenticatingSink {
+    sink: Option<Box<dyn Sink>>,
+    factory: Arc<dyn SinkFactory>,
+    context: SinkContext,
+    host: Host,
+    is_refused: bool,
+    /// I3: a sink that holds messages it has not confirmed is not replaced here. The delivery reopens it and sends them again.
+    has_unconfirmed: bool,
+}
+
+impl ReauthenticatingSink {
+    pub(super) fn wrap(
+        sink: Box<dyn Sink>,
+        factory: &Arc<dyn SinkFactory>,
+        context: &SinkContext,
+        host: &Host,
+    ) -> Box<dyn Sink> {
+        if factory.spec().kind == OBJECT_SINK_KIND {
+            return sink;
+        }
+        Box::new(Self {
+            sink: Some(sink),
+            factory: factory.clone(),
+            context: context.clone(),
+            host: host.clone(),
+            is_refused: false,
+            has_unconfirmed: false,
+        })
+    }
+
+    async fn current(&mut self) -> Result<&mut Box<dyn Sink>, ConnectorError> {
+        if std::mem::take(&mut self.is_refused)
+            && !self.has_unconfirmed
+            && let Some(mut refused) = self.sink.take()
+        {
+            // Closing may be refused as well; nothing depends on it.
+            drop(refused.close().await);
+        }
+        let sink = if let Some(sink) = self.sink.take() {
+            sink
+        } else {
+            let opened = self.factory.open_in(self.context.clone(), &self.host).await;
+            opened.map_err(|error| match error.kind().policy() {
+                // A malformed secret, for example, is not the fault of the messages.
+                Policy::DeadLetter => ConnectorError::new(ErrorKind::Unavailable, error.report()),
+                Policy::Pause | Policy::Stop => error,
+            })?
+        };
+        Ok(self.sink.insert(sink))
+    }
+
+    fn observe<T>(&mut self, result: Result<T, ConnectorError>) -> Result<T, ConnectorError> {
+        result.inspect_err(|error| self.is_refused = error.kind() == ErrorKind::Auth)
+    }
+}
+
+#[async_trait]
+impl Sink for ReauthenticatingSink {
+    async fn write(&mut self, batch: &Batch) -> Result<Written, ConnectorError> {
+        let written = self.current().await?.write(batch).await;
+        self.has_unconfirmed |= written.is_ok() && self.factory.terms().confirms_later.is_some();
+        self.observe(written)
+    }
+
+    async fn flush(&mut self) -> Result<(), ConnectorError> {
+        let flushed = self.current().await?.flush().await;
+        self.has_unconfirmed &= flushed.is_err();
+        self.observe(flushed)
+    }
+
+    async fn close(&mut self) -> Result<(), ConnectorError> {
+        match &mut self.sink {
+            Some(sink) => sink.close().await,
+            None => Ok(()),
+        }
+    }
+
+    fn committed(&self) -> &[Committed] {
+        match &self.sink {
+            Some(sink) => sink.committed(),
+            None => &[],
+        }
+    }
+
+    async fn rewind(&mut self, last: Option<u64>) -> Result<(), ConnectorError> {
+        let rewound = self.current().await?.rewind(last).await;
+        self.observe(rewound)
+    }
+}

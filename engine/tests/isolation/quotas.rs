@@ -1,0 +1,94 @@
+//! Dead letters count against their workflow's quota.
+
+use std::time::Duration;
+
+use hermod_engine::{BufferPlan, Level, SubmitError, Workflow};
+use hermod_sdk::Message;
+use hermod_wal::{Log, Options};
+
+use crate::kit::{
+    Answer, MemorySink, MemorySource, RING, engine, open_log, plan, pull_source, push_source,
+    sink_plan, until,
+};
+
+fn message(id: usize, bytes: usize) -> Message {
+    Message::new(id.to_string(), vec![b'x'; bytes])
+}
+
+async fn push(workflow: &Workflow, message: Message) -> Result<(), SubmitError> {
+    workflow.ingress().unwrap().submit(vec![message]).await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn i13_dead_letters_cause_backpressure_until_they_are_replayed_also_after_a_restart() {
+    let dir = tempfile::tempdir().unwrap();
+    let sink = MemorySink::new().judging(|_| Answer::Reject);
+    let mut plan = plan("w", push_source(), vec![sink_plan("out", &sink)]);
+    plan.acknowledge = Level::Durable;
+    plan.buffer = BufferPlan::File {
+        bytes_max: Some(20_000),
+    };
+    let log = open_log(dir.path());
+    let workflow = engine(Some(&log)).start(plan.clone()).await.unwrap();
+    let mut accepted = 0;
+    while push(&workflow, message(accepted, 3000)).await.is_ok() {
+        accepted += 1;
+        assert!(accepted < 7, "the quota was never reached");
+        let is_trimmed = || {
+            log.streams()
+                .iter()
+                .all(|s| s.name == "dlq/w" || s.bytes == 0)
+        };
+        until("it is only a dead letter", is_trimmed).await;
+    }
+    workflow.drain(Duration::from_secs(30)).await;
+    log.close().unwrap();
+
+    let engine = engine(Some(&open_log(dir.path())));
+    let workflow = engine.start(plan).await.unwrap();
+    let refused = push(&workflow, message(accepted, 3000)).await;
+    assert!(matches!(refused, Err(SubmitError::Full { .. })));
+    let reason = workflow.status().source.trouble.unwrap().reason;
+    assert!(
+        reason.contains("replay or discard dead letters"),
+        "{reason}"
+    );
+
+    sink.judge(|_| Answer::Write);
+    let all: Vec<_> = (0..accepted as u64).collect();
+    workflow.replay(&all).await.unwrap();
+    until("all are delivered", || sink.count() == accepted).await;
+    until("it has space", || {
+        workflow.status().source.trouble.is_none()
+    })
+    .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn i13_dead_letters_of_a_ring_buffer_stop_at_the_default_quota_and_can_be_replayed() {
+    let dir = tempfile::tempdir().unwrap();
+    let mut options = Options::new(dir.path());
+    options.quota_bytes = Some(8 << 20);
+    let engine = engine(Some(&Log::open(options).unwrap()));
+    let sink = MemorySink::new().judging(|_| Answer::Reject);
+    let source = MemorySource::of((0..100).map(|id| message(id, 100_000)));
+    let mut bad = plan("bad", pull_source(&source), vec![sink_plan("out", &sink)]);
+    bad.buffer = RING;
+    bad.sinks[0].delivery.batch.messages = 1;
+    let bad = engine.start(bad).await.unwrap();
+    let is_at_quota = || bad.status().reason.is_some_and(|why| why.contains("quota"));
+    until("it is at its quota", is_at_quota).await;
+
+    let sinks = vec![sink_plan("out", &MemorySink::new())];
+    let mut good = plan("good", push_source(), sinks);
+    good.acknowledge = Level::Durable;
+    let good = engine.start(good).await.unwrap();
+    push(&good, message(0, 100_000)).await.unwrap();
+
+    sink.judge(|_| Answer::Write);
+    let letters = bad.dead_letters().unwrap();
+    while sink.count() < 100 {
+        bad.replay(&[letters.bounds().0]).await.unwrap();
+    }
+    assert_eq!(letters.count(), 0);
+}

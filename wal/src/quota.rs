@@ -1,0 +1,161 @@
+//! Quotas that several streams share, so that one owner of streams cannot take the log from the others (I13).
+
+use std::sync::Arc;
+
+use crate::shared::Shared;
+use crate::shared::ledger::Ledger;
+use crate::{AppendError, Log, StreamId};
+
+/// Streams that share one quota.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct QuotaGroup {
+    /// Streams that count in full.
+    pub streams: Vec<StreamId>,
+    /// Streams that may shrink only while the others accept records. Together they count for at most half of the limit, so they
+    /// cannot block the group on their own.
+    pub dependent_streams: Vec<StreamId>,
+    /// The limit in bytes. Without one the group gets what other streams leave of two fifths of the log's capacity, and at least
+    /// an eighth of those two fifths.
+    pub limit_bytes: Option<u64>,
+}
+
+/// How much of its quota a [`QuotaGroup`] uses.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct QuotaUsage {
+    /// Bytes that count against the quota.
+    pub used_bytes: u64,
+    /// The current limit.
+    pub limit_bytes: u64,
+}
+
+/// What groups without a limit of their own may use.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct DefaultQuota {
+    /// Shared with all other streams.
+    pool_bytes: u64,
+    /// Guaranteed to each group.
+    floor_bytes: u64,
+}
+
+impl DefaultQuota {
+    /// Segments are compacted once half of them is garbage, so live records must stay below half of the capacity. Two and a half
+    /// segments are set aside for the active segment, the next one and the reserve.
+    fn of(capacity: u64, segment_bytes: u64) -> Self {
+        let pool_bytes = capacity.saturating_sub(segment_bytes * 5 / 2) / 5 * 2;
+        Self {
+            pool_bytes,
+            floor_bytes: (pool_bytes / 8).max(segment_bytes / 4),
+        }
+    }
+}
+
+impl Log {
+    /// Puts streams under one quota. A batch that would exceed it is refused with [`AppendError::StreamFull`], unless it is a
+    /// reserved one. Not kept over a restart.
+    pub fn set_quota_group(&self, group: QuotaGroup) {
+        let shared = self.shared();
+        let default = default_quota(shared, capacity(shared));
+        let group = Arc::new(group);
+        let mut ledger = shared.ledger();
+        ledger.default_quota = Some(default);
+        for id in group.streams.iter().chain(&group.dependent_streams) {
+            if let Some(stream) = ledger.streams.get_mut(id) {
+                stream.quota_group = Some(Arc::clone(&group));
+            }
+        }
+    }
+
+    /// Returns the usage of the quota group that a stream belongs to, if it belongs to one.
+    pub fn quota_usage(&self, stream: StreamId) -> Option<QuotaUsage> {
+        let ledger = self.shared().ledger();
+        let group = ledger.stream(stream)?.quota_group.as_ref()?;
+        Some(ledger.usage(group))
+    }
+}
+
+impl Ledger {
+    fn bytes_of(&self, streams: &[StreamId]) -> u64 {
+        let streams = streams.iter().filter_map(|id| self.stream(*id));
+        streams.map(|stream| stream.appended.bytes).sum()
+    }
+
+    fn usage(&self, group: &QuotaGroup) -> QuotaUsage {
+        let counted = self.bytes_of(&group.streams);
+        let dependent = self.bytes_of(&group.dependent_streams);
+        let limit_bytes = group.limit_bytes.unwrap_or_else(|| {
+            self.default_quota.map_or(u64::MAX, |default| {
+                let streams = self.streams.values().filter(|stream| stream.exists);
+                let all: u64 = streams.map(|stream| stream.appended.bytes).sum();
+                let others = all.saturating_sub(counted + dependent);
+                let left = default.pool_bytes.saturating_sub(others);
+                left.max(default.floor_bytes)
+            })
+        });
+        QuotaUsage {
+            used_bytes: counted + dependent.min(limit_bytes / 2),
+            limit_bytes,
+        }
+    }
+
+    /// Checks whether a stream of a group may grow. An empty group accepts a batch of any size, or that batch could never be written.
+    pub(crate) fn check_group(
+        &self,
+        group: &QuotaGroup,
+        stream: StreamId,
+        growth: u64,
+    ) -> Result<(), AppendError> {
+        let counted = self.bytes_of(&group.streams);
+        let floor = self.default_quota.map(|default| default.floor_bytes);
+        let guaranteed = group.limit_bytes.or(floor).unwrap_or(u64::MAX);
+        // The usual case needs no look at the other streams.
+        if counted == 0 || counted + growth <= guaranteed / 2 {
+            return Ok(());
+        }
+        let usage = self.usage(group);
+        if usage.used_bytes + growth <= usage.limit_bytes {
+            return Ok(());
+        }
+        let max = usage.limit_bytes;
+        Err(AppendError::StreamFull { stream, max })
+    }
+}
+
+/// Returns how large the log's files can become: up to its quota, or until the disk is full.
+fn capacity(shared: &Shared) -> u64 {
+    let space = shared.disk.space(&shared.dir);
+    let available = space.map_or(u64::MAX, |space| space.available_bytes);
+    let by_disk = available.saturating_add(shared.disk_bytes());
+    by_disk.min(shared.pool.quota_bytes.unwrap_or(u64::MAX))
+}
+
+fn default_quota(shared: &Shared, capacity: u64) -> DefaultQuota {
+    DefaultQuota::of(capacity, u64::from(shared.pool.sizes.segment_bytes))
+}
+
+/// Adjusts the default quota to the disk's free space. Does nothing in a log without quota groups.
+pub(crate) fn refresh(shared: &Shared) {
+    if shared.ledger().default_quota.is_some() {
+        let default = default_quota(shared, capacity(shared));
+        shared.ledger().default_quota = Some(default);
+    }
+}
+
+/// Holds appends back while compaction needs the last free segment. Otherwise a fast writer could take that segment, and a group
+/// that sits at its quota would pin all garbage behind it for good.
+pub(crate) fn protect_compaction(shared: &Shared, is_compacting: bool) {
+    let is_needed = is_compacting && shared.ledger().default_quota.is_some();
+    let holds = is_needed && {
+        let capacity = capacity(shared);
+        let sizes = shared.pool.sizes;
+        let reserve = u64::from(sizes.reserve_bytes) * sizes.reserve_max as u64;
+        let segment = u64::from(sizes.segment_bytes);
+        let ledger = shared.ledger();
+        let live: u64 = ledger.live.values().map(|pin| pin.bytes).sum();
+        let unused = capacity.saturating_sub(live + reserve) / segment * segment;
+        let active = ledger.active.as_ref();
+        unused + active.map_or(0, |active| active.room() as u64) < segment * 3 / 2
+    };
+    shared.ledger().compaction_first = holds;
+}

@@ -1,0 +1,74 @@
+//! Quotas that several streams share.
+
+use hermod_wal::{AppendError, Batch, Log, Options, QuotaGroup, Seq, StreamId};
+
+use crate::basics::{open, small_in};
+
+fn write(log: &Log, stream: StreamId, bytes: usize) -> Result<(), AppendError> {
+    loop {
+        let mut batch = Batch::new();
+        batch.append(stream, &vec![7; bytes]);
+        match log.append(batch) {
+            Err(AppendError::Busy) => std::thread::yield_now(),
+            appended => return appended?.wait().map(drop),
+        }
+    }
+}
+
+fn clear(log: &Log, stream: StreamId) {
+    let mut batch = Batch::new();
+    batch.trim(stream, Seq(log.bounds(stream).unwrap().next.0));
+    batch.reserved();
+    log.append(batch).unwrap().wait().unwrap();
+}
+
+fn is_over_quota(written: Result<(), AppendError>) -> bool {
+    matches!(written, Err(AppendError::StreamFull { .. }))
+}
+
+#[test]
+fn streams_of_a_group_share_its_limit_and_dependent_ones_cannot_block_it() {
+    let dir = tempfile::tempdir().unwrap();
+    let log = open(&dir);
+    let [a, b, state] = ["a", "b", "state"].map(|name| log.stream(name).unwrap());
+    write(&log, state, 20_000).unwrap();
+    let mut group = QuotaGroup::default();
+    (group.streams, group.dependent_streams) = (vec![a, b], vec![state]);
+    group.limit_bytes = Some(10_000);
+    log.set_quota_group(group);
+    write(&log, a, 2000).unwrap();
+    write(&log, b, 2000).unwrap();
+    assert!(is_over_quota(write(&log, a, 2000)));
+    clear(&log, b);
+    write(&log, a, 2000).unwrap();
+}
+
+#[test]
+fn i13_a_group_at_the_default_quota_leaves_the_log_usable_for_good() {
+    let dir = tempfile::tempdir().unwrap();
+    let options = Options {
+        quota_bytes: Some(4 << 20),
+        segment_bytes: 512 << 10,
+        reserve_bytes: 256 << 10,
+        ..small_in(&dir)
+    };
+    let log = Log::open(options).unwrap();
+    let [stuck, healthy] = ["stuck", "healthy"].map(|name| {
+        let mut group = QuotaGroup::default();
+        group.streams = vec![log.stream(name).unwrap()];
+        log.set_quota_group(group.clone());
+        group.streams[0]
+    });
+    while !is_over_quota(write(&log, stuck, 30_000)) {}
+    let used = log.quota_usage(stuck).unwrap().used_bytes;
+    assert!((1 << 20..2 << 20).contains(&used), "{used}");
+    // Three times the log passes the records that stay.
+    let deadline = std::time::Instant::now() + std::time::Duration::from_mins(1);
+    for _ in 0..400 {
+        while let Err(error) = write(&log, healthy, 30_000) {
+            assert!(std::time::Instant::now() < deadline, "{error}");
+            std::thread::yield_now();
+        }
+        clear(&log, healthy);
+    }
+}
