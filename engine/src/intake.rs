@@ -73,6 +73,7 @@ impl Looks {
 }
 
 /// The task that reads a source.
+#[expect(clippy::struct_excessive_bools, reason = "independent facts")]
 pub(crate) struct Intake {
     pub(crate) factory: Arc<dyn SourceFactory>,
     pub(crate) context: SourceContext,

@@ -25,7 +25,7 @@ use crate::{
     buffer::Buffer,
     checkpoint::Checkpoint,
     compute::ComputePool,
-    crash_guard::{CrashGuard, CrashRegistration, CrashWatch},
+    crash_guard::{CrashGuard, CrashRegistration},
     dead_letter::DeadLetters,
     delivery::{self, Delivery, Flow, Halt, Writer},
     desk::Desk,
@@ -136,7 +136,6 @@ impl Pipeline {
             only_replays,
             replica,
         } = tenure;
-        let turn = Arc::new(Turn::new(position.clone()));
         let progress = Arc::new(Progress::new(&cursors, buffer.ring()));
         let board = Board::new(plan.sinks.len());
         let puts_back = plan.puts_dead_letters_back() && dead_letters.is_some() && !drains;
@@ -147,13 +146,12 @@ impl Pipeline {
         });
         let (source, ingresses) = way_in.transpose()?.unwrap_or_default();
         let ring_position = matches!(buffer, Buffer::Ring(_)) && source.is_some();
-        let position_key = ring_position.then(|| keys::position(&plan.id, &plan.source.id));
         let checkpoint = Checkpoint::new(
             log.clone(),
             &plan,
             (scope.clone(), epoch),
             buffer.clone(),
-            position_key,
+            ring_position.then(|| keys::position(&plan.id, &plan.source.id)),
             &progress,
             (replica, position.clone()),
         );
@@ -178,9 +176,7 @@ impl Pipeline {
             plan,
         };
         let crash_registration = resources.crash_guard.as_ref().map(CrashGuard::register);
-        let crash_watch = crash_registration.as_ref();
-        let crash_watch = crash_watch.and_then(|own| own.watch(&shared.plan.id, &shared.buffer));
-        let isolation = (resources.compute, crash_watch);
+        let isolation = (resources.compute, crash_registration.as_ref());
         Ok(Self {
             keepers: keepers(&shared, log.as_ref(), &options.metrics)?,
             evaluator: evaluator(&shared, only_replays, isolation, &options.metrics),
@@ -190,11 +186,11 @@ impl Pipeline {
             host: resources.host,
             log,
             source,
+            turn: Arc::new(Turn::new(position.clone())),
             position,
             generation,
             stop_intake: CancellationToken::new(),
             queue: None,
-            turn,
             crash_registration,
         })
     }
@@ -575,7 +571,7 @@ fn keepers(
 fn evaluator(
     shared: &Shared,
     only_replays: bool,
-    (compute, crash_watch): (Arc<ComputePool>, Option<CrashWatch>),
+    (compute, registration): (Arc<ComputePool>, Option<&CrashRegistration>),
     metrics: &Metrics,
 ) -> EvaluatorContext {
     let plan = &shared.plan;
@@ -592,6 +588,6 @@ fn evaluator(
         taps: shared.taps.clone(),
         progress: shared.progress.clone(),
         compute,
-        crash_watch,
+        crash_watch: registration.and_then(|own| own.watch(&plan.id, &shared.buffer)),
     }
 }
