@@ -142,9 +142,9 @@ pub(crate) fn refresh(shared: &Shared) {
     }
 }
 
-/// Holds appends back while compaction needs the last free segment. Otherwise a fast writer could take that segment, and a group
-/// that sits at its quota would pin all garbage behind it for good.
-pub(crate) fn protect_compaction(shared: &Shared, is_compacting: bool) {
+/// Holds appends back while compaction needs the last free segments, and returns whether it does. Otherwise a fast writer could take
+/// them, and a group that sits at its quota would pin all garbage behind it for good.
+pub(crate) fn protect_compaction(shared: &Shared, is_compacting: bool) -> bool {
     let is_needed = is_compacting && shared.ledger().default_quota.is_some();
     let holds = is_needed && {
         let capacity = capacity(shared);
@@ -155,7 +155,8 @@ pub(crate) fn protect_compaction(shared: &Shared, is_compacting: bool) {
         let live: u64 = ledger.live.values().map(|pin| pin.bytes).sum();
         let unused = capacity.saturating_sub(live + reserve) / segment * segment;
         let active = ledger.active.as_ref();
-        unused + active.map_or(0, |active| active.room() as u64) < segment * 3 / 2
+        unused + active.map_or(0, |active| active.room() as u64) < segment * 5 / 2
     };
     shared.ledger().compaction_first = holds;
+    holds
 }

@@ -159,12 +159,13 @@ pub(crate) fn run(shared: &Arc<Shared>) {
         let next = reclaim.run(shared);
         let took = began.elapsed();
         quota::refresh(shared);
-        quota::protect_compaction(shared, next == Next::Now);
+        let writers_wait = quota::protect_compaction(shared, next == Next::Now);
         // While the log grows the writer ends a segment for each that is made here.
         shared.indexes.save(false);
         let supply = top_up(shared);
         settle(shared);
         let wait = match (supply, next) {
+            (_, Next::Now) if writers_wait => Some(Duration::ZERO),
             // As long as the move took: it never has more than half of the disk's time.
             (_, Next::Now) => Some(took.min(Duration::from_millis(20))),
             (Supply::Short, _) => Some(Duration::ZERO),

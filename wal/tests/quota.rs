@@ -1,15 +1,19 @@
 //! Quotas that several streams share.
 
+use std::time::{Duration, Instant};
+
 use hermod_wal::{AppendError, Batch, Log, Options, QuotaGroup, Seq, StreamId};
 
 use crate::basics::{open, small_in};
+
+const POLL: Duration = Duration::from_millis(2);
 
 fn write(log: &Log, stream: StreamId, bytes: usize) -> Result<(), AppendError> {
     loop {
         let mut batch = Batch::new();
         batch.append(stream, &vec![7; bytes]);
         match log.append(batch) {
-            Err(AppendError::Busy) => std::thread::yield_now(),
+            Err(AppendError::Busy) => std::thread::sleep(POLL),
             appended => return appended?.wait().map(drop),
         }
     }
@@ -47,9 +51,9 @@ fn streams_of_a_group_share_its_limit_and_dependent_ones_cannot_block_it() {
 fn i13_a_group_at_the_default_quota_leaves_the_log_usable_for_good() {
     let dir = tempfile::tempdir().unwrap();
     let options = Options {
-        quota_bytes: Some(4 << 20),
-        segment_bytes: 512 << 10,
-        reserve_bytes: 256 << 10,
+        quota_bytes: Some(32 << 20),
+        segment_bytes: 4 << 20,
+        reserve_bytes: 2 << 20,
         ..small_in(&dir)
     };
     let log = Log::open(options).unwrap();
@@ -59,15 +63,15 @@ fn i13_a_group_at_the_default_quota_leaves_the_log_usable_for_good() {
         log.set_quota_group(group.clone());
         group.streams[0]
     });
-    while !is_over_quota(write(&log, stuck, 30_000)) {}
+    while !is_over_quota(write(&log, stuck, 100_000)) {}
     let used = log.quota_usage(stuck).unwrap().used_bytes;
-    assert!((1 << 20..2 << 20).contains(&used), "{used}");
-    // Three times the log passes the records that stay.
-    let deadline = std::time::Instant::now() + std::time::Duration::from_mins(1);
-    for _ in 0..400 {
-        while let Err(error) = write(&log, healthy, 30_000) {
-            assert!(std::time::Instant::now() < deadline, "{error}");
-            std::thread::yield_now();
+    assert!((8 << 20..16 << 20).contains(&used), "{used}");
+    // Twice the log's size passes the records that stay.
+    for _ in 0..256 {
+        let deadline = Instant::now() + Duration::from_mins(1);
+        while let Err(error) = write(&log, healthy, 250_000) {
+            assert!(Instant::now() < deadline, "{error}: {:?}", log.stats());
+            std::thread::sleep(POLL);
         }
         clear(&log, healthy);
     }

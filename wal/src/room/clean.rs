@@ -10,7 +10,7 @@ use crate::read::{Found, read_there};
 use crate::segment::Sealed;
 use crate::seq::Extent;
 use crate::shared::Shared;
-use crate::shared::ledger::Ledger;
+use crate::shared::ledger::{Ledger, Phase};
 use crate::ticket::Ticket;
 use crate::{Seq, StreamId};
 
@@ -62,7 +62,9 @@ pub(crate) fn step(shared: &Arc<Shared>, number: u64, ends: &[(StreamId, Seq)]) 
     // I8: on a full disk there is only the room that is kept for cursors and dead letters. It is lent as long as it is certain to
     // come back: if all that is alive in the segment takes little of it.
     let starved = shared.pool.is_starved();
-    if starved && !load.is_light(shared, ends) {
+    let borrows_reserve = starved && load.is_light(shared, ends);
+    // Where quota groups hold writers back for it, what is left of the active segment is there for the move.
+    if starved && !borrows_reserve && !has_own_room(shared) {
         return Step::Later;
     }
     // The last one is known to need the segment, those before it may.
@@ -75,10 +77,15 @@ pub(crate) fn step(shared: &Arc<Shared>, number: u64, ends: &[(StreamId, Seq)]) 
             Step::Moved | Step::Nothing => {}
         }
     }
-    if starved {
+    if borrows_reserve {
         load.batch.reserved();
     }
     load.send(shared)
+}
+
+fn has_own_room(shared: &Shared) -> bool {
+    let ledger = shared.ledger();
+    ledger.default_quota.is_some() && ledger.phase == Phase::Open
 }
 
 /// Records of one segment on their way forward.
