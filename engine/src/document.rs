@@ -18,7 +18,7 @@ mod report;
 mod schema;
 mod section;
 mod sketch;
-mod spelling;
+mod unknown_keys;
 mod workflow;
 
 use std::{sync::Arc, time::Duration};
@@ -29,12 +29,13 @@ use serde::{Deserialize, Serialize};
 pub use check::check;
 pub(crate) use custom::{LANES, OF_WORKFLOW, ON_OVERSIZED, ON_TABLE_EVENT, RATE_LIMIT, SHARD_KEY};
 pub use graph::{EdgeDocument, GraphDocument, NodeDocument};
+pub use hermod_sdk::nearest;
 pub(crate) use keep::KeepPlan;
 pub(crate) use keys::{Keys, TESTS, TESTS_MUST_PASS};
 pub(crate) use report::Report;
-pub(crate) use section::{Section, escape};
+pub(crate) use section::{Section, escape, is_empty};
 pub(crate) use sketch::{Sketch, sketch};
-pub use spelling::nearest;
+pub(crate) use unknown_keys::find_unknown_keys;
 
 /// The connectors that a document may name.
 #[derive(Clone, Copy)]

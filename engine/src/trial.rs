@@ -15,7 +15,7 @@ use hermod_sdk::{Decimal, Message, Operation, Payload, Problem, Problems, Text, 
 use serde_json::{Map, Value};
 
 use crate::{
-    WorkflowPlan, clock,
+    Checked, WorkflowPlan, clock,
     document::{Keys, Report, Section, TESTS, TESTS_MUST_PASS},
     graph::{Evaluated, Goal, Graph, SinkSet, Witness},
     memory::Rehearsal,
@@ -87,17 +87,7 @@ pub fn run_tests(workflow: &Map<String, Value>, plan: &WorkflowPlan) -> Result<T
             must_pass,
         });
     }
-    let sinks: Vec<Text> = plan.written().map(|sink| sink.id.clone()).collect();
-    let at = section.at(TESTS);
-    let listed = section.sections(TESTS, &mut report).unwrap_or_default();
-    if listed.len() > TESTS_MAX {
-        let message = format!("{} tests; a workflow has at most {TESTS_MAX}", listed.len());
-        report.refuse(at, message);
-    }
-    let graph = Graph::compile(&plan.graph, Goal::Sinks(&sinks))?;
-    let listed = listed.into_iter().flatten();
-    let trials = listed.filter_map(|mut section| read(&mut section, &sinks, &graph, &mut report));
-    let trials: Vec<Trial> = trials.collect();
+    let (trials, graph, sinks) = read_all(&mut section, plan, &mut report)?;
     if !report.problems.is_empty() {
         return Err(report.problems);
     }
@@ -121,6 +111,41 @@ pub fn run_tests(workflow: &Map<String, Value>, plan: &WorkflowPlan) -> Result<T
         outcomes: outcomes.collect(),
         must_pass,
     })
+}
+
+impl Checked {
+    /// Returns the unknown keys in the tests of the workflow that was checked, without running them.
+    pub fn unknown_test_keys(&self, workflow: &Map<String, Value>) -> Vec<Problem> {
+        let (mut section, mut report) = (Section::of(workflow, "/workflow"), Report::default());
+        if section.value(TESTS).is_none()
+            || read_all(&mut section, &self.plan, &mut report).is_err()
+        {
+            return Vec::new();
+        }
+        let problems = report.problems.iter();
+        let unknown = problems.filter(|problem| problem.message.starts_with("unknown key `"));
+        unknown.cloned().collect()
+    }
+}
+
+/// Reads all tests of a workflow, with the graph and the sinks that they run on.
+fn read_all(
+    section: &mut Section<'_>,
+    plan: &WorkflowPlan,
+    report: &mut Report,
+) -> Result<(Vec<Trial>, Graph, Vec<Text>), Problems> {
+    let sinks: Vec<Text> = plan.written().map(|sink| sink.id.clone()).collect();
+    let at = section.at(TESTS);
+    let listed = section.sections(TESTS, report).unwrap_or_default();
+    if listed.len() > TESTS_MAX {
+        let message = format!("{} tests; a workflow has at most {TESTS_MAX}", listed.len());
+        report.refuse(at, message);
+    }
+    let graph = Graph::compile(&plan.graph, Goal::Sinks(&sinks))?;
+    let listed = listed.into_iter().flatten();
+    let trials = listed.filter_map(|mut section| read(&mut section, &sinks, &graph, report));
+    let trials: Vec<Trial> = trials.collect();
+    Ok((trials, graph, sinks))
 }
 
 fn read(

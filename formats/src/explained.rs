@@ -35,6 +35,9 @@ pub(crate) fn check(definition: &Definition, problems: &mut Problems) {
 
 /// Says why data or a document does not go with its schema.
 pub(crate) fn unfit(misfit: &Misfit) -> TransformError {
+    if misfit.is_too_large() {
+        return TransformError::new(misfit.to_string());
+    }
     TransformError::new(format!("does not fit its schema: {misfit}"))
 }
 
@@ -50,6 +53,11 @@ impl Decoder for Explained {
     fn decode(&self, message: &Message, out: &mut Decoded) -> Result<(), TransformError> {
         let document = self.schema()?.decode(&message.payload.bytes());
         out.push(read(message, document.map_err(|misfit| unfit(&misfit))?))
+    }
+
+    fn is_packed(&self, message: &Message) -> bool {
+        let schema = self.schema.as_ref();
+        schema.is_ok_and(|schema| schema.expands(&message.payload.bytes()))
     }
 }
 

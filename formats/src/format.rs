@@ -27,7 +27,7 @@ pub trait Decoder: Send + Sync {
         false
     }
 
-    /// Returns whether a message may hold far more than it takes, since it is packed. The engine decodes such a one by itself.
+    /// Returns whether a message may hold far more than it takes, since it is compressed or its schema multiplies it. The engine decodes such a one by itself.
     fn is_packed(&self, message: &Message) -> bool {
         compression(&message.payload.head(16)) != Compression::None
     }
@@ -198,7 +198,10 @@ fn make<T: ?Sized>(
         .find(|format| name.as_ref().and_then(Value::as_str) == Some(format.name));
     if let Some(side) = found.and_then(side) {
         let packing = packing::take(&mut settings);
-        let made = (side.make)(&(side.schema)(), &Value::Object(settings));
+        // Both keys are taken out by now; they are in the schema so that a misspelling of them gets its suggestion.
+        let mut schema = side.schema();
+        schema["properties"]["format"] = serde_json::json!({"type": "string"});
+        let made = (side.make)(&schema, &Value::Object(settings));
         return match (made, packing) {
             (Ok(made), Ok(None)) => Ok(made),
             (Ok(made), Ok(Some(packing))) => Ok(packed(made, packing)),
@@ -247,6 +250,9 @@ impl Decoded {
     /// Most bytes of them (I9). One of them must fit into a segment of the log as a dead letter.
     pub const BYTES_MAX: usize = 32 << 20;
 
+    /// Most bytes of them that are kept as parsed JSON.
+    const PARSED_BYTES_MAX: usize = 1 << 20;
+
     /// Lets a message go on.
     ///
     /// # Errors
@@ -269,13 +275,18 @@ impl Decoded {
         })
     }
 
-    fn add(&mut self, part: Part) -> Result<(), TransformError> {
+    fn add(&mut self, mut part: Part) -> Result<(), TransformError> {
         self.bytes += part.message.size();
         if self.parts.len() >= Self::MESSAGES_MAX || self.bytes > Self::BYTES_MAX {
             let (most, mib) = (Self::MESSAGES_MAX, Self::BYTES_MAX >> 20);
             return Err(TransformError::new(format!(
                 "holds more than {most} messages, or more than {mib} MiB of them; send it in parts"
             )));
+        }
+        // I9: parsed JSON takes up to 50 times its text, so large output waits as text.
+        if self.bytes > Self::PARSED_BYTES_MAX {
+            part.message.payload.freeze();
+            part.message.payload = part.message.payload.unread();
         }
         self.parts.push(part);
         Ok(())

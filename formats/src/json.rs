@@ -69,7 +69,8 @@ impl Decoder for JsonDecoding {
             return out.push(made);
         };
         let mut payload = made.payload.clone();
-        let value = payload.value().map_err(|error| not_json(&error.0))?;
+        let value = payload.value();
+        let value = value.map_err(|error| TransformError::new(error.to_string()))?;
         let Some(Value::Array(items)) = get_path(value, path) else {
             let reason = format!("there is no list at `{path}`");
             return Err(TransformError::new(reason));
@@ -143,7 +144,7 @@ impl EncoderConfig for JsonEncoding {
 impl Encoder for JsonEncoding {
     fn encode(&self, mut message: Message) -> Result<Message, TransformError> {
         let value = message.payload.value();
-        let value = value.map_err(|error| not_json(&error.0))?;
+        let value = value.map_err(|error| TransformError::new(error.to_string()))?;
         if self.pretty {
             let text = serde_json::to_vec_pretty(value);
             message.payload = text.map_err(|error| not_json(&error))?.into();

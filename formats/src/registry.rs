@@ -181,6 +181,26 @@ impl Decoder for Reader {
         out.push(read(message, document.map_err(|misfit| unfit(&misfit))?))
     }
 
+    fn is_packed(&self, message: &Message) -> bool {
+        let data = message.payload.bytes();
+        let Ok(frame) = Frame::read(message.headers(), &data) else {
+            return false;
+        };
+        // Nothing can be said before the schema is fetched.
+        if !self.0.knows(&frame.id) {
+            return true;
+        }
+        let Ok(schema) = self.0.schema(&frame.id) else {
+            return false;
+        };
+        frame.message_in(&schema).is_ok_and(|(path, data)| {
+            match path.and_then(|path| schema.message_at(&path)) {
+                Some(schema) => schema.expands(data),
+                None => schema.expands(data),
+            }
+        })
+    }
+
     fn prepare<'a>(&'a self, message: &'a Message) -> Option<Preparing<'a>> {
         let data = message.payload.bytes();
         let id = Frame::read(message.headers(), &data).ok()?.id;

@@ -149,7 +149,8 @@ impl Decoder for Reader {
 /// one before.
 fn frames(text: &str) -> Vec<&str> {
     let (mut frames, mut rest) = (Vec::new(), text.trim_start());
-    while !rest.is_empty() {
+    // I9: one frame beyond the limit is enough to reject the text.
+    while !rest.is_empty() && frames.len() <= Decoded::MESSAGES_MAX {
         let (frame, after) = counted(rest).unwrap_or_else(|| {
             let is_parted = rest.starts_with('<');
             let ends = rest.match_indices(['\n', '\r']).map(|(at, _)| at);

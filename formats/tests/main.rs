@@ -11,6 +11,7 @@ use hermod_sdk::reference_keys;
 use serde_json::{Value, json};
 
 mod changes;
+mod limits;
 mod messages;
 mod packed;
 mod registry;

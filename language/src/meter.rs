@@ -22,6 +22,8 @@ pub(crate) const BYTES_MAX: usize = 128 << 20;
 pub(crate) const DEPTH_MAX: usize = 128;
 /// Bytes that an element takes beside what it holds.
 const ELEMENT_BYTES: usize = 64;
+/// Elements of a list that a run can make.
+pub(crate) const ELEMENTS_MAX: usize = BYTES_MAX / ELEMENT_BYTES;
 /// Steps between two looks at the clock.
 const STEPS: u32 = 256;
 /// Bytes of a value that is worth a look of its own.

@@ -410,3 +410,18 @@ fn every_function_has_its_signature() {
     let replace = all.iter().find(|one| one.name == "replace").unwrap();
     assert_eq!(replace.signature, "replace(value, pattern, with, [count])");
 }
+
+#[test]
+fn i9_splitting_stops_at_the_memory_limit() {
+    let program =
+        r#". = [split!(.a, ","), split!(.a, r',', 2), split!(.a, ",", -1), chunks!(.a, 3)]"#;
+    assert_eq!(
+        change(program, r#"{"a":"x,y,z"}"#).unwrap(),
+        r#"[["x","y","z"],["x","y,z"],[],["x,y",",z"]]"#
+    );
+    let commas = format!(r#"{{"a":"{}"}}"#, ",".repeat(3_000_000));
+    for program in [r#".a = split!(.a, ",")"#, ".a = chunks!(.a, 1)"] {
+        let error = change(program, &commas).unwrap_err();
+        assert!(error.contains("more than 128 MiB"), "{error}");
+    }
+}

@@ -231,6 +231,15 @@ fn check_file(file: &Path, checks: &mut Checks) {
     };
     match check(&document.value, &catalog()) {
         Ok(checked) => {
+            let workflow = document.value["workflow"].as_object();
+            let unknown =
+                workflow.map_or_else(Vec::new, |workflow| checked.unknown_test_keys(workflow));
+            if !unknown.is_empty() {
+                let errors = unknown
+                    .iter()
+                    .map(|key| document.finding(Severity::Error, key));
+                return checks.findings.extend(errors);
+            }
             let warnings = checked.warnings.iter();
             checks
                 .findings

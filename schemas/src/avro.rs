@@ -16,7 +16,7 @@ mod resolve;
 use apache_avro::Schema;
 use serde_json::Value;
 
-use crate::{Change, Definition, Flaw, Misfit};
+use crate::{Change, Definition, Flaw, Misfit, budget::Budget};
 use arena::{Id, Types};
 
 /// An Avro schema that was read.
@@ -24,6 +24,8 @@ use arena::{Id, Types};
 pub(crate) struct Avro {
     types: Types,
     root: Id,
+    /// Whether some of its values cost far more memory than input.
+    can_expand: bool,
 }
 
 impl Avro {
@@ -32,7 +34,12 @@ impl Avro {
         let (schema, others) = Schema::parse_str_with_list(&definition.text, references)
             .map_err(|error| Flaw::new(format!("is no Avro schema: {error}")))?;
         let (types, root) = Types::read(&schema, &others)?;
-        Ok(Self { types, root })
+        let can_expand = types.can_expand();
+        Ok(Self {
+            types,
+            root,
+            can_expand,
+        })
     }
 
     /// Writes a document as Avro's binary data, without a header.
@@ -48,7 +55,14 @@ impl Avro {
     /// # Errors
     /// What is wrong with it, and where.
     pub(crate) fn decode(&self, data: &[u8]) -> Result<Value, Misfit> {
-        decode::decode(&self.types, self.root, data)
+        decode::decode(&self.types, self.root, data, Budget::document())
+    }
+
+    /// Returns whether the data decodes to far more than its size.
+    pub(crate) fn expands(&self, data: &[u8]) -> bool {
+        self.can_expand
+            && decode::decode(&self.types, self.root, data, Budget::proportional(data))
+                .is_err_and(|misfit| misfit.is_too_large())
     }
 
     /// Returns a document that was written with another schema as this one has it.
@@ -57,7 +71,7 @@ impl Avro {
     /// The first place that this one has no value for.
     pub(crate) fn adapt(&self, written: &Self, document: Value) -> Result<Value, Misfit> {
         let (own, written) = ((&self.types, self.root), (&written.types, written.root));
-        adapt::adapt(own, written, document)
+        adapt::adapt(own, written, document, &mut Budget::document())
     }
 
     pub(crate) fn lost_from(&self, written: &Self) -> Vec<Change> {

@@ -18,6 +18,7 @@
 //! ```
 
 mod avro;
+mod budget;
 mod change;
 mod compatibility;
 mod definition;

@@ -7,6 +7,9 @@ use serde_json::Value;
 /// Longest pointer that is told, in characters: keys are as long as who sends them likes (I9).
 const POINTER_CHARS_MAX: usize = 256;
 
+/// How the reason begins where a document exceeds a size limit.
+const TOO_LARGE: &str = "is too large";
+
 /// The first place at which a document does not fit its schema. It holds names of fields, and nothing of what is in them.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
@@ -25,6 +28,16 @@ impl Misfit {
         }
     }
 
+    /// Says that a document exceeds a limit.
+    pub(crate) fn too_large(why: &str) -> Self {
+        Self::new(format!("{TOO_LARGE}: {why}; send it in smaller messages"))
+    }
+
+    /// Returns whether the document exceeds a size limit, rather than violating its schema.
+    pub fn is_too_large(&self) -> bool {
+        self.reason.starts_with(TOO_LARGE)
+    }
+
     /// Says that a value is of another type than what is wanted.
     pub(crate) fn other(value: &Value, wanted: &str) -> Self {
         let found = match value {
@@ -41,6 +54,10 @@ impl Misfit {
     /// Puts the name of the field in front in which it was found.
     #[must_use]
     pub(crate) fn below(mut self, name: impl fmt::Display) -> Self {
+        // Size is a property of the whole document.
+        if self.is_too_large() {
+            return self;
+        }
         let name = name.to_string().replace('~', "~0").replace('/', "~1");
         self.pointer = format!("/{name}{}", self.pointer);
         self

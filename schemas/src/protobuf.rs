@@ -6,13 +6,14 @@
 mod decode;
 mod encode;
 mod files;
+mod measure;
 mod resolve;
 
 use prost::Message as _;
-use prost_reflect::{DynamicMessage, MessageDescriptor};
+use prost_reflect::MessageDescriptor;
 use serde_json::Value;
 
-use crate::{Change, Definition, Flaw, Misfit};
+use crate::{Change, Definition, Flaw, Misfit, budget::Budget};
 
 /// Member of a document for fields that its schema does not know, in base64: written again, they are as they came.
 const UNKNOWN: &str = "@unknown";
@@ -21,6 +22,8 @@ const UNKNOWN: &str = "@unknown";
 #[derive(Debug)]
 pub(crate) struct Protobuf {
     message: MessageDescriptor,
+    /// Whether its files define `google.protobuf.Any`.
+    has_any: bool,
 }
 
 impl Protobuf {
@@ -40,7 +43,8 @@ impl Protobuf {
                 None => "has no message".to_owned(),
             })
         })?;
-        Ok(Self { message })
+        let has_any = pool.get_message_by_name(measure::ANY).is_some();
+        Ok(Self { message, has_any })
     }
 
     /// Returns the message at a place in the file: its number, then those of messages within each other.
@@ -50,7 +54,10 @@ impl Protobuf {
         let message = rest
             .iter()
             .fold(message, |message, at| message?.child_messages().nth(*at));
-        Some(Self { message: message? })
+        Some(Self {
+            message: message?,
+            has_any: self.has_any,
+        })
     }
 
     /// Returns the place of the message in its file.
@@ -77,12 +84,19 @@ impl Protobuf {
     /// # Errors
     /// It is no such message.
     pub(crate) fn decode(&self, data: &[u8]) -> Result<Value, Misfit> {
-        let message = DynamicMessage::decode(self.message.clone(), data);
-        let message = message.map_err(|_| {
-            let name = self.message.full_name();
-            Misfit::new(format!("is no message `{name}`, or is damaged"))
-        })?;
+        let mut budget = Budget::document();
+        let message = measure::decode_within(&self.message, data, 0, &mut budget)?;
+        if self.has_any {
+            measure::charge_any(&message, 0, &mut budget)?;
+        }
         decode::document(&message, 0)
+    }
+
+    /// Returns whether the data decodes to far more than its size.
+    pub(crate) fn expands(&self, data: &[u8]) -> bool {
+        let mut budget = Budget::proportional(data);
+        let measured = measure::charge(&self.message, data, 0, &mut budget);
+        measured.is_err_and(|misfit| misfit.is_too_large())
     }
 
     pub(crate) fn lost_from(&self, written: &Self) -> Vec<Change> {

@@ -96,10 +96,27 @@ impl Schema {
             Compiled::Avro(schema) => schema.decode(data),
             Compiled::Protobuf(schema) => schema.decode(data),
             Compiled::Json(schema) => {
-                let document = hermod_sdk::parse_json(data);
-                let document = document.map_err(|_| Misfit::new("is not JSON"))?;
-                schema.misfit(&document).map_or(Ok(document), Err)
+                let mut payload = hermod_sdk::Payload::from(data.to_vec());
+                let document = payload.value().map_err(|error| {
+                    if error.is_too_large() {
+                        Misfit::too_large("it has too many JSON values")
+                    } else {
+                        Misfit::new("is not JSON")
+                    }
+                })?;
+                schema
+                    .misfit(document)
+                    .map_or_else(|| Ok(document.clone()), Err)
             }
+        }
+    }
+
+    /// Returns whether [`decode`](Self::decode) would take far more memory than the data's size suggests.
+    pub fn expands(&self, data: &[u8]) -> bool {
+        match &self.0 {
+            Compiled::Avro(schema) => schema.expands(data),
+            Compiled::Protobuf(schema) => schema.expands(data),
+            Compiled::Json(_) => false,
         }
     }
 

@@ -8,7 +8,7 @@ use serde::{Serialize, de::DeserializeOwned};
 use serde_json::{Map, Number, Value};
 
 use crate::{
-    parse_duration,
+    nearest, parse_duration,
     schema::{self, words},
 };
 
@@ -300,7 +300,7 @@ fn name(schema: &Value, value: &Value, error: &ValidationError<'_>, problems: &m
     match error.kind() {
         ValidationErrorKind::AdditionalProperties { unexpected } => {
             for name in unexpected {
-                let known = known_names(schema::meant(part, error.instance()));
+                let known = known_names(name, schema::meant(part, error.instance()));
                 problems.add(
                     format!("{pointer}/{}", escape(name)),
                     format!("unknown key `{name}`{known}"),
@@ -368,12 +368,15 @@ fn pairs_fault(part: &Value, value: &Value, pointer: &str) -> Option<String> {
     takes_pairs(schema::present(part)).then(|| pairs(text).err())?
 }
 
-fn known_names(part: &Value) -> String {
-    let names = part
-        .get("properties")
-        .and_then(Value::as_object)
-        .map(|fields: &Map<String, Value>| fields.keys().cloned().collect::<Vec<_>>().join("`, `"));
-    names.map_or_else(String::new, |names| format!("; known are `{names}`"))
+/// Suggests the key nearest to an unknown one, and lists all that the object accepts.
+fn known_names(unknown: &str, part: &Value) -> String {
+    let Some(fields) = part.get("properties").and_then(Value::as_object) else {
+        return String::new();
+    };
+    let names: Vec<&str> = fields.keys().map(String::as_str).collect();
+    let suggestion = nearest(unknown, names.iter().copied())
+        .map_or_else(String::new, |meant| format!("; `{meant}` may be meant"));
+    format!("{suggestion}; known are `{}`", names.join("`, `"))
 }
 
 fn is_secret(part: &Value) -> bool {

@@ -1,11 +1,11 @@
 //! Payload bytes that stay bytes until somebody needs fields.
 
-use std::{io, sync::Arc};
+use std::{fmt, io, sync::Arc};
 
 use bytes::Bytes;
 use serde_json::Value;
 
-use crate::{exponents::ExponentNotations, lossless};
+use crate::{exponents::ExponentNotations, footprint, lossless};
 
 /// A message's payload: the bytes as they came, the JSON value read from them, or both.
 ///
@@ -20,10 +20,34 @@ pub struct Payload {
     notations: Option<Arc<ExponentNotations>>,
 }
 
-/// The payload was needed as JSON and is not.
+/// The payload was needed as JSON and is not, or is too large to be parsed.
 #[derive(Debug, thiserror::Error)]
-#[error("payload is not JSON (line {}, column {})", .0.line(), .0.column())]
 pub struct NotJson(#[source] pub serde_json::Error);
+
+impl NotJson {
+    fn too_large() -> Self {
+        Self(serde_json::Error::io(io::ErrorKind::OutOfMemory.into()))
+    }
+
+    /// Returns whether the payload was rejected for the memory that its values would take.
+    pub fn is_too_large(&self) -> bool {
+        self.0.io_error_kind() == Some(io::ErrorKind::OutOfMemory)
+    }
+}
+
+impl fmt::Display for NotJson {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if self.is_too_large() {
+            let mib = footprint::PARSED_BYTES_MAX >> 20;
+            return write!(
+                f,
+                "payload is too large: its JSON values would take more than {mib} MiB of memory; send it in smaller messages"
+            );
+        }
+        let (line, column) = (self.0.line(), self.0.column());
+        write!(f, "payload is not JSON (line {line}, column {column})")
+    }
+}
 
 /// The payload cannot be changed.
 #[derive(Debug, thiserror::Error)]
@@ -165,6 +189,10 @@ impl Payload {
     fn shared_value(&mut self) -> Result<&Arc<Value>, NotJson> {
         if self.value.is_none() {
             let bytes = self.bytes.as_deref().unwrap_or_default();
+            // I9: checked before anything is allocated.
+            if footprint::exceeds_limit(bytes) {
+                return Err(NotJson::too_large());
+            }
             self.value = Some(Arc::new(lossless::parse_json(bytes).map_err(NotJson)?));
         }
         Ok(self.value.get_or_insert_with(|| Arc::new(Value::Null)))

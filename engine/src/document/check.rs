@@ -5,7 +5,7 @@ use std::{
     sync::Arc,
 };
 
-use hermod_sdk::{Problems, SourceOpener, Text};
+use hermod_sdk::{Problem, Problems, SourceOpener, Text};
 use serde_json::Value;
 
 use super::{
@@ -35,14 +35,33 @@ const BUFFER_POINTER: &str = "/workflow/buffer/sink_id";
 /// # Errors
 /// Every problem at once, each with its JSON pointer.
 pub fn check(bundle: &Value, catalog: &Catalog) -> Result<Checked, Problems> {
-    let mut report = Report::default();
-    let plan = plan(bundle, catalog, &mut report);
-    match plan {
-        Some(plan) if report.problems.is_empty() => Ok(Checked {
-            plan,
-            warnings: report.warnings,
-        }),
-        _ => Err(report.problems),
+    let (checked, unknown_keys) = Checked::ignoring_unknown_keys(bundle, catalog);
+    if unknown_keys.is_empty() {
+        return checked;
+    }
+    let mut problems = checked.err().unwrap_or_default();
+    for key in unknown_keys {
+        problems.add(key.pointer, key.message);
+    }
+    Err(problems)
+}
+
+impl Checked {
+    /// Checks a bundle like [`check`], but returns unknown keys in the configuration of steps separately instead of rejecting
+    /// them. Earlier releases ignored such keys, and the workflows that they stored must keep running.
+    pub fn ignoring_unknown_keys(
+        bundle: &Value,
+        catalog: &Catalog,
+    ) -> (Result<Self, Problems>, Vec<Problem>) {
+        let mut report = Report::default();
+        let checked = match plan(bundle, catalog, &mut report) {
+            Some(plan) if report.problems.is_empty() => Ok(Self {
+                plan,
+                warnings: report.warnings,
+            }),
+            _ => Err(report.problems),
+        };
+        (checked, report.unknown_keys)
     }
 }
 
@@ -73,6 +92,7 @@ fn assemble(
     report: &mut Report,
 ) -> Option<WorkflowPlan> {
     let mut drawn = head.graph.take()?;
+    drawn.find_unknown_keys(report);
     drawn.tell("source", sources);
     drawn.tell("sink", &sinks);
     drawn.tell_source(&head.custom);

@@ -1,6 +1,6 @@
 //! Sources and sinks of a document.
 
-use hermod_sdk::{Problems, SinkEntry, SourceOpener, Text};
+use hermod_sdk::{Problems, SinkEntry, SourceOpener, Text, nearest};
 use serde_json::{Map, Value};
 
 use super::{
@@ -10,7 +10,6 @@ use super::{
     keys, lanes,
     report::Report,
     section::{Section, escape, is_empty},
-    spelling::nearest,
 };
 use crate::graph::{DECODE, ENCODE};
 

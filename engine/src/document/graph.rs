@@ -194,6 +194,15 @@ impl Drawn {
         })
     }
 
+    /// Notes the unknown keys of all steps, whether or not the graph compiles.
+    pub(super) fn find_unknown_keys(&self, report: &mut Report) {
+        for (at, node) in self.0.nodes.iter().enumerate() {
+            let pointer = format!("/workflow/nodes/{}", self.0.place(at));
+            let found = node.iter().flat_map(|node| node.unknown_keys(&pointer));
+            report.unknown_keys.extend(found);
+        }
+    }
+
     /// Checks the graph as a whole, or its nodes alone where one of them or an edge cannot be read.
     pub(super) fn check(self, sinks: &[Text], report: &mut Report) -> Option<GraphDocument> {
         let (document, compiled) = self.compile(Goal::Sinks(sinks), report)?;

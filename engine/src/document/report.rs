@@ -9,6 +9,8 @@ pub(crate) struct Report {
     pub(crate) problems: Problems,
     /// What people should know.
     pub(crate) warnings: Vec<Problem>,
+    /// Unknown keys in the configuration of steps: errors in a new document, ignored in a stored one.
+    pub(crate) unknown_keys: Vec<Problem>,
 }
 
 impl Report {

@@ -4,7 +4,7 @@
 use hermod_schemas::{Definition, Reference, Schema, SchemaKind};
 use serde_json::{Map, Value, json};
 
-use super::{keys::Keys, report::Report, section::Section, spelling::nearest};
+use super::{keys::Keys, nearest, report::Report, section::Section};
 use crate::graph::{Drift, SCHEMA};
 
 /// Stands in front of the name of a schema that is kept elsewhere.

@@ -5,7 +5,7 @@ use std::{collections::BTreeSet, ops::RangeInclusive};
 use hermod_sdk::coerce;
 use serde_json::{Map, Value, json};
 
-use super::{keys::Keys, report::Report, spelling::nearest};
+use super::{keys::Keys, report::Report, unknown_keys::describe};
 
 /// Longest id of a node or an edge, in bytes: it stands in metrics and dead letters.
 const LABEL_BYTES_MAX: usize = 256;
@@ -262,18 +262,18 @@ impl<'a> Section<'a> {
                     report.warn(at, format!("`{key}` is kept and has no effect"));
                 }
             } else {
-                report.refuse(at, self.unknown(key));
+                report.refuse(at, self.unknown(key, keys));
             }
         }
     }
 
-    fn unknown(&self, key: &str) -> String {
-        let known: Vec<&str> = self.read.iter().copied().collect();
-        match nearest(key, known.iter().copied()) {
-            None if known.is_empty() => format!("unknown key `{key}`"),
-            Some(meant) => format!("unknown key `{key}`; `{meant}` may be meant"),
-            None => format!("unknown key `{key}`; known are `{}`", known.join("`, `")),
-        }
+    /// Returns the keys that were asked for so far.
+    pub(crate) fn known(&self) -> Vec<&'a str> {
+        self.read.iter().copied().collect()
+    }
+
+    fn unknown(&self, key: &str, keys: &Keys) -> String {
+        describe(key, &self.known(), keys.silent)
     }
 }
 
@@ -291,7 +291,7 @@ pub(super) fn check_label(id: &str, pointer: &str, report: &mut Report) {
 }
 
 /// Returns whether a value asks for nothing, as the Go Hermod exports what was never filled in.
-pub(super) fn is_empty(value: &Value) -> bool {
+pub(crate) fn is_empty(value: &Value) -> bool {
     match value {
         Value::Null => true,
         Value::Bool(flag) => !flag,

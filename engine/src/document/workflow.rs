@@ -167,6 +167,8 @@ fn buffer(
         ("ring", Place::Ring),
         ("nats", Place::Elsewhere),
         ("kafka", Place::Elsewhere),
+        // The Go Hermod's name for `file`.
+        ("file_buffer", Place::File),
     ];
     let place = buffer.one_of("type", &places, report);
     if place.is_none() && buffer.value("type").is_none() {

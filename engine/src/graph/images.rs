@@ -33,6 +33,7 @@ pub(super) fn open<'a>(
 
 fn refusal(what: &str, error: &NotChangeable) -> String {
     match error {
+        NotChangeable::NotJson(error) if error.is_too_large() => error.to_string(),
         NotChangeable::NotJson(error) => {
             let (line, column) = (error.0.line(), error.0.column());
             format!("{what} is not JSON (line {line}, column {column})")

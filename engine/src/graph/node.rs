@@ -31,7 +31,7 @@ mod wait;
 use std::sync::Arc;
 
 use hermod_formats::{Decoder, Encoder};
-use hermod_sdk::{Problems, Transform};
+use hermod_sdk::{Problem, Problems, Transform};
 use serde_json::{Map, Value};
 
 pub(super) use lookup::{Came, MISS};
@@ -325,6 +325,17 @@ pub(super) fn read(
     };
     section.judge(&CONFIG, report);
     node
+}
+
+impl NodeDocument {
+    /// Returns the unknown keys that compiling the step ignores; the step is at `pointer`.
+    pub(crate) fn unknown_keys(&self, pointer: &str) -> Vec<Problem> {
+        let mut report = Report::default();
+        if !matches!(self.kind.as_str(), "source" | "sink") {
+            read(self, Goal::Anywhere, pointer, &mut report);
+        }
+        report.unknown_keys
+    }
 }
 
 /// Keeps what a source or sink says beside its `config`, and the graph itself has no use for.

@@ -1,5 +1,7 @@
 //! Rows of a table as JSON objects.
 
+use std::collections::HashMap;
+
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 
 use super::{
@@ -96,6 +98,8 @@ impl Columns {
     /// An empty name becomes `column_N`, a repeated one gets a number, so that no value hides another.
     fn named(texts: impl Iterator<Item = String>) -> Self {
         let mut names: Vec<String> = Vec::new();
+        // For every name that is taken, the suffix to try for its next repetition.
+        let mut next_suffix: HashMap<String, usize> = HashMap::new();
         for (index, text) in texts.enumerate() {
             let wanted = if text.is_empty() {
                 numbered(index)
@@ -103,11 +107,14 @@ impl Columns {
                 text
             };
             let mut name = wanted.clone();
-            let mut count = 2;
-            while names.contains(&name) {
-                name = format!("{wanted}_{count}");
-                count += 1;
+            if let Some(mut count) = next_suffix.get(&wanted).copied() {
+                while next_suffix.contains_key(&name) {
+                    name = format!("{wanted}_{count}");
+                    count += 1;
+                }
+                next_suffix.insert(wanted, count);
             }
+            next_suffix.insert(name.clone(), 2);
             names.push(name);
         }
         let keys: Vec<Key> = names.into_iter().map(Key::new).collect();

@@ -6,6 +6,7 @@ use encoding_rs::{UTF_8, UTF_16BE, UTF_16LE};
 
 use super::{
     RecordFormat,
+    csv::{Dialect, Fields, Found as RowEnd, Scanner},
     cursor::{Cursor, Found},
     encoding,
     manner::Compression,
@@ -19,6 +20,12 @@ use super::{
 
 /// Most bytes of text that something packed may hold (I9).
 const TEXT_BYTES_MAX: usize = 64 << 20;
+
+/// Most delimiters in a table (I9). With more its rows would exceed [`Decoded::BYTES_MAX`](crate::Decoded::BYTES_MAX).
+const DELIMITERS_MAX: usize = 5_000_000;
+
+/// Most fields in one row (I9).
+const FIELDS_MAX: usize = 100_000;
 
 /// A text, and how far its records are read.
 pub struct Whole(Cursor);
@@ -37,6 +44,10 @@ impl Whole {
             line += 1;
             sample.bytes = inner.to_vec();
         }
+        let is_table = told.format == RecordFormat::Csv;
+        if is_table {
+            check_delimiters(&sample.bytes, &told)?;
+        }
         // All of it is there, so that it always says how it is read.
         let manner = judge(&sample, &told)?.unwrap_or_default();
         let reading = Reading::begin(manner, told);
@@ -45,6 +56,9 @@ impl Whole {
             Some(wide) => encoding::to_utf8(&sample.bytes, wide).into_owned(),
             None => sample.bytes,
         };
+        if is_table {
+            check_rows(&text, reading.manner.dialect())?;
+        }
         Ok(Self(Cursor::new(text, line, reading)))
     }
 
@@ -62,6 +76,44 @@ impl Iterator for Whole {
     }
 }
 
+/// Rejects a table with too many fields, before its dialect is detected by splitting it in every possible way.
+fn check_delimiters(text: &[u8], told: &Told) -> Result<(), Doubt> {
+    let configured = told
+        .separator
+        .and_then(|(separator, _)| u8::try_from(separator).ok());
+    let mut candidates = b",;\t|".iter().copied().chain(configured);
+    let is_excessive = |delimiter| memchr::memchr_iter(delimiter, text).count() > DELIMITERS_MAX;
+    if text.len() > DELIMITERS_MAX && candidates.any(is_excessive) {
+        let message = format!("it has more than {DELIMITERS_MAX} fields; send it in parts");
+        return Err(Doubt::other(None, message));
+    }
+    Ok(())
+}
+
+/// Rejects a table with a row that is too wide: each of its fields gets a name.
+fn check_rows(mut text: &[u8], dialect: Dialect) -> Result<(), Doubt> {
+    while text.len() >= FIELDS_MAX {
+        let mut scanner = Scanner::new(dialect);
+        let (length, dialect) = match scanner.find(text) {
+            Some(RowEnd::End(length)) => (length, dialect),
+            None if scanner.within().is_none() => (text.len(), dialect),
+            // A quote that is never closed may be read as an ordinary character.
+            _ => {
+                let length = line_end(text, dialect.line_end).unwrap_or(text.len());
+                let quote = None;
+                (length, Dialect { quote, ..dialect })
+            }
+        };
+        let (row, rest) = text.split_at(length);
+        if row.len() >= FIELDS_MAX && Fields::of(row, dialect).nth(FIELDS_MAX).is_some() {
+            let message = format!("it has a row of more than {FIELDS_MAX} fields");
+            return Err(Doubt::other(None, message));
+        }
+        text = rest;
+    }
+    Ok(())
+}
+
 /// Returns the text of bytes that may be packed.
 fn unpacked(bytes: &[u8], sheet: Option<&str>) -> io::Result<Sample> {
     let compression = compression(bytes);
@@ -73,6 +125,9 @@ fn unpacked(bytes: &[u8], sheet: Option<&str>) -> io::Result<Sample> {
     };
     if compression == Compression::Workbook {
         let mut sheet = workbook::read(io::Cursor::new(bytes), sheet)?;
+        if sheet.text.len() > TEXT_BYTES_MAX {
+            return Err(too_large());
+        }
         return Ok(sample(std::mem::take(&mut sheet.text), Some(sheet)));
     }
     let Some(mut unpacker) = Unpacker::new(compression)? else {
@@ -90,8 +145,7 @@ fn unpacked(bytes: &[u8], sheet: Option<&str>) -> io::Result<Sample> {
             .map_err(damaged)?;
         used += length;
         if text.len() > TEXT_BYTES_MAX {
-            let message = format!("holds more than {} MiB unpacked", TEXT_BYTES_MAX >> 20);
-            return Err(io::Error::new(io::ErrorKind::InvalidData, message));
+            return Err(too_large());
         }
         if length == 0 && text.len() == before {
             break;
@@ -133,4 +187,9 @@ fn unfenced(text: &[u8]) -> Option<&[u8]> {
 
 fn unreadable(error: &io::Error) -> Doubt {
     Doubt::other(None, format!("it {error}"))
+}
+
+fn too_large() -> io::Error {
+    let message = format!("holds more than {} MiB unpacked", TEXT_BYTES_MAX >> 20);
+    io::Error::new(io::ErrorKind::InvalidData, message)
 }

@@ -1,5 +1,7 @@
 //! Workbooks of Excel and OpenDocument, as the text of a CSV file.
 
+mod measure;
+
 use std::{
     io::{self, Cursor, Read, Seek, SeekFrom},
     sync::Arc,
@@ -8,6 +10,7 @@ use std::{
 use calamine::{Data, ExcelDateTime, Ods, Range, Reader, SheetVisible, Sheets, Xls, Xlsb, Xlsx};
 use zip::ZipArchive;
 
+use self::measure::MemoryLimit;
 use super::csv::push_text;
 
 /// Largest workbook that is read: all of it is in memory.
@@ -29,7 +32,9 @@ type Bytes = Cursor<Arc<[u8]>>;
 
 /// Reads one sheet of a workbook: that of a name, or the first one that has rows below its first.
 pub fn read(book: impl Read + Seek, name: Option<&str>) -> io::Result<Sheet> {
-    let mut book = open(bytes(book)?)?;
+    let bytes = bytes(book)?;
+    let limit = MemoryLimit::of(bytes.get_ref());
+    let mut book = open(bytes, limit)?;
     let known = book.sheet_names();
     let quoted = format!("`{}`", known.join("`, `"));
     let sheets = known.len();
@@ -38,6 +43,7 @@ pub fn read(book: impl Read + Seek, name: Option<&str>) -> io::Result<Sheet> {
             let message = format!("has no sheet `{name}`; there are {quoted}");
             return Err(bad(message));
         }
+        limit.check_sheet(&mut book, name)?;
         let cells = book
             .worksheet_range(name)
             .map_err(|error| unreadable(&error))?;
@@ -48,6 +54,7 @@ pub fn read(book: impl Read + Seek, name: Option<&str>) -> io::Result<Sheet> {
     let shown: Vec<String> = shown.map(|sheet| sheet.name.clone()).collect();
     let (mut title, mut list) = (None, None);
     for name in shown {
+        limit.check_sheet(&mut book, &name)?;
         // A sheet of charts has no cells.
         let Ok(cells) = book.worksheet_range(&name) else {
             continue;
@@ -133,10 +140,11 @@ fn bytes(mut book: impl Read + Seek) -> io::Result<Bytes> {
     Ok(Cursor::new(bytes.into()))
 }
 
-fn open(bytes: Bytes) -> io::Result<Sheets<Bytes>> {
+fn open(bytes: Bytes, limit: MemoryLimit) -> io::Result<Sheets<Bytes>> {
     let damaged =
         |error: &dyn std::fmt::Display| bad(format!("is a workbook that cannot be read: {error}"));
     if !bytes.get_ref().starts_with(b"PK") {
+        limit.check_xls(bytes.get_ref())?;
         return match Xls::new(bytes.clone()) {
             Ok(book) => Ok(Sheets::Xls(book)),
             // What newer workbooks with a password are wrapped in looks like an old one.
@@ -147,16 +155,19 @@ fn open(bytes: Bytes) -> io::Result<Sheets<Bytes>> {
         };
     }
     let mut archive = ZipArchive::new(bytes.clone()).map_err(|error| damaged(&error))?;
-    let mut unpacked = 0;
+    let (mut unpacked, most) = (0, UNPACKED_BYTES_MAX.min(limit.bytes()));
     for index in 0..archive.len() {
         let part = archive.by_index(index).map_err(|error| damaged(&error))?;
         // What a part says of its length need not be so.
-        unpacked += io::copy(&mut part.take(UNPACKED_BYTES_MAX), &mut io::sink())?;
-        if unpacked >= UNPACKED_BYTES_MAX {
+        unpacked += io::copy(&mut part.take(most), &mut io::sink())?;
+        if unpacked >= most {
             return Err(bad(
                 "is a workbook that is too large unpacked; save it as CSV",
             ));
         }
+    }
+    if let Ok(content) = archive.by_name("content.xml") {
+        limit.check_ods(content)?;
     }
     let has = |name: &str| archive.index_for_name(name).is_some();
     if has("xl/workbook.bin") {

@@ -18,6 +18,7 @@ use crate::{context, json, meter};
 const UNPACKED_MAX: usize = 64 << 20;
 
 pub(super) const FUNCTIONS: &[(&str, Run)] = &[
+    ("chunks", chunks),
     ("decode_gzip", |given| unpack(given, MultiGzDecoder::new)),
     ("decode_snappy", decode_snappy),
     ("decode_zlib", |given| unpack(given, ZlibDecoder::new)),
@@ -29,6 +30,7 @@ pub(super) const FUNCTIONS: &[(&str, Run)] = &[
     }),
     ("parse_json", parse_json),
     ("replace", replace),
+    ("split", split),
     ("to_string", to_string),
     ("uuid_v4", |_| {
         Ok(Builder::from_random_bytes(id())
@@ -159,6 +161,32 @@ fn join(given: &[Option<Value>]) -> Resolved {
     let whole: usize = texts.iter().map(|text| text.len() + separator.len()).sum();
     meter::charge_bytes(whole)?;
     Ok(texts.join(&String::from_utf8_lossy(&separator)).into())
+}
+
+fn chunks(given: &[Option<Value>]) -> Resolved {
+    let bytes = argument(given, 0).clone().try_bytes()?;
+    let size = usize::try_from(argument(given, 1).clone().try_integer()?).ok();
+    let size = size.filter(|size| *size > 0);
+    list(bytes.chunks(size.ok_or(r#""chunk_size" must be at least 1 byte"#)?))
+}
+
+fn split(given: &[Option<Value>]) -> Resolved {
+    let text = argument(given, 0).try_bytes_utf8_lossy()?;
+    let limit = match given.get(2).and_then(Option::as_ref) {
+        Some(limit) => usize::try_from(limit.clone().try_integer()?).unwrap_or(0),
+        None => usize::MAX,
+    };
+    match argument(given, 1) {
+        Value::Regex(regex) => list(regex.splitn(&text, limit)),
+        pattern => list(text.splitn(limit, &*pattern.try_bytes_utf8_lossy()?)),
+    }
+}
+
+/// Collects a list, and stops as soon as it is longer than a run may make one.
+fn list(items: impl Iterator<Item = impl Into<Value>>) -> Resolved {
+    let items = items.take(meter::ELEMENTS_MAX + 1);
+    // The meter rejects a list that was cut here, when it counts the function's answer.
+    Ok(Value::Array(items.map(Into::into).collect()))
 }
 
 fn replace(given: &[Option<Value>]) -> Resolved {

@@ -97,17 +97,27 @@ fn connector(
     }
 }
 
-/// Checks a bundle with its secrets open, and turns it into a plan.
+/// Checks a stored bundle with its secrets open, and turns it into a plan. Unknown keys of steps are ignored.
 pub(super) fn check(bundle: &Value) -> Result<Checked, Vec<ProblemAt>> {
-    hermod_engine::check(bundle, &CATALOG)
-        .map_err(|problems| problems.iter().map(|problem| at(problem, false)).collect())
+    check_with_unknown_keys(bundle).0
+}
+
+/// The same, and returns the keys that were ignored.
+pub(super) fn check_with_unknown_keys(
+    bundle: &Value,
+) -> (Result<Checked, Vec<ProblemAt>>, Vec<Problem>) {
+    let (checked, unknown_keys) = Checked::ignoring_unknown_keys(bundle, &CATALOG);
+    let checked =
+        checked.map_err(|problems| problems.iter().map(|problem| at(problem, false)).collect());
+    (checked, unknown_keys)
 }
 
 /// Reports everything that is wrong with a bundle, or that people should know of it; secrets may be sealed.
 pub(super) fn validate(bundle: &Value) -> Vec<ProblemAt> {
     let mut bundle = bundle.clone();
     fill_in(&mut bundle);
-    let mut found = match check(&bundle) {
+    let (checked, unknown_keys) = check_with_unknown_keys(&bundle);
+    let mut found = match checked {
         Ok(checked) => {
             let warnings = checked.warnings.iter();
             let mut found: Vec<ProblemAt> = warnings.map(|warning| at(warning, true)).collect();
@@ -116,6 +126,7 @@ pub(super) fn validate(bundle: &Value) -> Vec<ProblemAt> {
         }
         Err(problems) => problems,
     };
+    found.extend(unknown_keys.iter().map(|key| at(key, false)));
     if let Some(message) = super::assignment::pin_problem(&bundle) {
         found.push(ProblemAt {
             pointer: "/workflow".to_owned(),

@@ -125,6 +125,25 @@ impl std::ops::Index<Id> for Types {
 }
 
 impl Types {
+    /// Returns whether a value can take no input at all, or a long name is repeated for a single byte of it.
+    pub(super) fn can_expand(&self) -> bool {
+        const NAME_BYTES_MAX: usize = 128;
+        let is_free = |id: Id| match &self[id] {
+            Type::Null | Type::Fixed(_, 0) | Type::Decimal { size: Some(0), .. } => true,
+            Type::Record(record) => record.fields.is_empty(),
+            _ => false,
+        };
+        self.types.iter().any(|of| match of {
+            Type::List(item) => is_free(*item),
+            Type::Record(record) => {
+                let mut fields = record.fields.iter();
+                fields.any(|field| is_free(field.of) || field.name.len() > NAME_BYTES_MAX)
+            }
+            Type::Enumeration(of) => of.symbols.iter().any(|name| name.len() > NAME_BYTES_MAX),
+            _ => false,
+        })
+    }
+
     /// Reads a schema, and those that it names.
     pub(super) fn read(schema: &Schema, others: &[Schema]) -> Result<(Self, Id), Flaw> {
         let mut types = Self::default();

@@ -10,17 +10,26 @@ use super::{
     arena::{Id, Type, Types, UuidPlace},
     moment,
 };
-use crate::{Misfit, floating::spelled as floating};
+use crate::{
+    Misfit,
+    budget::{Budget, MEMBER_BYTES, VALUE_BYTES},
+    floating::spelled as floating,
+};
 
-/// Values of one document, at most (I9): a list of nothings takes no bytes.
-const STEPS_MAX: usize = 1_000_000;
+/// Most bytes of a decimal, about 10,000 digits: the time to convert one grows faster than its length.
+const DECIMAL_BYTES_MAX: usize = 4 << 10;
 
 /// Reads a document, and all bytes with it.
-pub(super) fn decode(types: &Types, root: Id, data: &[u8]) -> Result<Value, Misfit> {
+pub(super) fn decode(
+    types: &Types,
+    root: Id,
+    data: &[u8],
+    budget: Budget,
+) -> Result<Value, Misfit> {
     let mut decoder = Decoder {
         types,
         data,
-        steps: 0,
+        budget,
     };
     let value = decoder.value(root, 0)?;
     if decoder.data.is_empty() {
@@ -35,15 +44,16 @@ pub(super) fn decode(types: &Types, root: Id, data: &[u8]) -> Result<Value, Misf
 struct Decoder<'a> {
     types: &'a Types,
     data: &'a [u8],
-    steps: usize,
+    budget: Budget,
 }
 
 impl<'a> Decoder<'a> {
     fn value(&mut self, id: Id, depth: usize) -> Result<Value, Misfit> {
-        self.steps += 1;
-        if self.steps > STEPS_MAX || depth > NESTING_MAX {
-            return Err(Misfit::new("is nested too deep or too large to be read"));
+        if depth > NESTING_MAX {
+            return Err(Misfit::new("is nested too deep to be read"));
         }
+        // I9: charged before it is allocated, for a list of nulls takes no input.
+        self.budget.charge(VALUE_BYTES)?;
         let depth = depth + 1;
         let types = self.types;
         Ok(match &types[id] {
@@ -60,6 +70,7 @@ impl<'a> Decoder<'a> {
                 let mut fields = Map::new();
                 self.blocks(|decoder| {
                     let name = decoder.text()?.to_owned();
+                    decoder.budget.charge(MEMBER_BYTES + name.len())?;
                     let value = decoder.value(*of, depth);
                     let value = value.map_err(|misfit| misfit.below(&name))?;
                     fields.insert(name, value);
@@ -77,13 +88,21 @@ impl<'a> Decoder<'a> {
             Type::Record(record) => {
                 let mut fields = Map::new();
                 for field in &record.fields {
+                    self.budget.charge(MEMBER_BYTES + field.name.len())?;
                     let value = self.value(field.of, depth);
                     let value = value.map_err(|misfit| misfit.below(&field.name))?;
                     fields.insert(field.name.clone(), value);
                 }
                 Value::Object(fields)
             }
-            of => self.single(of)?,
+            of => {
+                let value = self.single(of)?;
+                // Enum symbols and the zeros of decimals come from the schema.
+                let digits = value.as_number().map(Number::as_str);
+                self.budget
+                    .charge(value.as_str().or(digits).map_or(0, str::len))?;
+                value
+            }
         })
     }
 
@@ -122,7 +141,7 @@ impl<'a> Decoder<'a> {
                 let mut inner = Decoder {
                     types: self.types,
                     data: inner,
-                    steps: 0,
+                    budget: Budget::document(),
                 };
                 let digits = inner.bytes()?;
                 let scale = u32::try_from(inner.long()?);
@@ -212,6 +231,11 @@ fn uuid(bytes: &[u8]) -> Result<Value, Misfit> {
 }
 
 fn decimal(digits: &[u8], scale: u32) -> Result<Value, Misfit> {
+    if digits.len() > DECIMAL_BYTES_MAX {
+        return Err(Misfit::new(format!(
+            "is a decimal of more than {DECIMAL_BYTES_MAX} bytes"
+        )));
+    }
     let number = BigInt::from_signed_bytes_be(digits).to_string();
     spelled(&number, scale).map(Value::Number)
 }

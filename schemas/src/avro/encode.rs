@@ -15,6 +15,9 @@ use crate::Misfit;
 /// Values that are looked at for one document, at most (I9): unions within unions may be tried in any number of ways.
 const STEPS_MAX: usize = 1_000_000;
 
+/// Most bytes of one encoded document (I9): the default of a field is written for every record that lacks it.
+const BYTES_MAX: usize = 64 << 20;
+
 /// Writes a document behind what is there.
 pub(super) fn encode(
     types: &Types,
@@ -42,6 +45,12 @@ impl Encoder<'_> {
         self.steps += 1;
         if self.steps > STEPS_MAX || depth > NESTING_MAX {
             return Err(Misfit::new("is nested too deep or too large to be checked"));
+        }
+        if out.len() > BYTES_MAX {
+            let mib = BYTES_MAX >> 20;
+            return Err(Misfit::too_large(&format!(
+                "encoded, it would exceed {mib} MiB"
+            )));
         }
         let depth = depth + 1;
         let types = self.types;
@@ -139,6 +148,7 @@ impl Encoder<'_> {
             long(*at as i64, out);
             match self.value(*id, value, depth, out) {
                 Ok(()) => return Ok(()),
+                Err(misfit) if misfit.is_too_large() => return Err(misfit),
                 Err(misfit) => first.get_or_insert(misfit),
             };
             out.truncate(begin);

@@ -14,6 +14,8 @@ use super::typed::TypedNode;
 const MESSAGES_MAX: usize = 100_000;
 /// Most bytes of them.
 const BYTES_MAX: usize = 32 << 20;
+/// Most bytes of them that are kept as parsed JSON, which takes up to 50 times its text.
+const PARSED_BYTES_MAX: usize = 1 << 20;
 
 /// Settings of the node `foreach`.
 #[derive(Clone, Serialize, Deserialize, JsonSchema)]
@@ -98,7 +100,10 @@ impl Transform for Foreach {
                 }
                 None => item,
             };
-            let payload = origin.derived(payload);
+            let mut payload = origin.derived(payload);
+            if bytes > PARSED_BYTES_MAX {
+                payload = payload.bytes().into();
+            }
             let (payload, before) = if is_gone {
                 (Payload::absent(), Some(payload.bytes()))
             } else {

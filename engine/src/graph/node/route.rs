@@ -4,7 +4,7 @@
 //! their own.
 
 use hermod_language::{Program, Purpose};
-use hermod_sdk::{Message, Outputs, Transform, TransformError};
+use hermod_sdk::{Message, Outputs, Problem, Transform, TransformError};
 use serde_json::{Map, Value, json};
 
 use super::{About, Action, Configured, NodeType};
@@ -96,7 +96,14 @@ struct Route {
 
 fn read(section: &mut Section<'_>, key: &'static str, report: &mut Report) -> Option<Configured> {
     let before = report.problems.len();
-    let field = section.value("field").filter(|_| key == "cases").cloned();
+    let mut field = section.value("field").cloned();
+    if key != "cases" && field.take().is_some_and(|field| field != "") {
+        report.unknown_keys.push(Problem {
+            pointer: section.at("field"),
+            message: "unknown key `field`; set it in each of the `rules`, or use a `switch`"
+                .to_owned(),
+        });
+    }
     let program = if key == "cases" && section.value(script::KEY).is_some() {
         Some(script::read(section, Purpose::Value, report)?)
     } else {

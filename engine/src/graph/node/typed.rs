@@ -5,7 +5,7 @@ use serde_json::{Map, Value};
 
 use super::{About, Action, CONFIG, Configured, Memory};
 use crate::{
-    document::{Report, Section},
+    document::{Report, Section, find_unknown_keys, is_empty},
     graph::branch::Branches,
     memory::Remembers,
 };
@@ -108,9 +108,17 @@ pub(super) fn settings<C: ConnectorConfig>(
     report: &mut Report,
     translate: fn(&mut Map<String, Value>, &Value),
 ) -> Option<(C, Map<String, Value>)> {
+    let common = [&section.known(), CONFIG.silent].concat();
     let mut given = section.rest(CONFIG.silent);
     let schema = schema_of::<C>();
     translate(&mut given, &schema);
+    // The Go Hermod exports these keys even where they were never filled in.
+    let mut set = given.clone();
+    set.retain(|key, value| {
+        !is_empty(value) || CONFIG.not_built.iter().all(|(name, _)| name != key)
+    });
+    let place = (section.pointer(), &common[..]);
+    find_unknown_keys(&set.into(), &schema, place, &mut report.unknown_keys);
     match validate::<C>(&schema, &Value::Object(given.clone())) {
         Ok(config) => Some((config, given)),
         Err(part) => {

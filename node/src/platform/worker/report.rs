@@ -103,6 +103,8 @@ pub(super) struct Reporter {
     notes: Mutex<BTreeMap<String, Note>>,
     /// The workflows that run here.
     running: Mutex<HashMap<String, Running>>,
+    /// Warnings about the documents of those workflows.
+    warnings: Mutex<HashMap<String, String>>,
     /// The worker takes nothing more: others need not wait until it is missed.
     leaves: AtomicBool,
     urgent: Notify,
@@ -141,6 +143,7 @@ impl Reporter {
             positions: Arc::default(),
             notes: Mutex::default(),
             running: Mutex::default(),
+            warnings: Mutex::default(),
             leaves: AtomicBool::new(false),
             urgent: Notify::new(),
         }
@@ -185,6 +188,13 @@ impl Reporter {
         self.urgent.notify_one();
     }
 
+    /// Sets or clears the warning that a workflow's status shows while it runs here.
+    pub(super) fn set_warning(&self, workflow: &str, warning: Option<String>) {
+        let mut warnings = lock(&self.warnings);
+        warnings.remove(workflow);
+        warnings.extend(warning.map(|warning| (workflow.to_owned(), warning)));
+    }
+
     /// Says why a workflow does not run here.
     pub(super) fn note(&self, workflow: &str, note: Note) {
         lock(&self.running).remove(workflow);
@@ -220,6 +230,7 @@ impl Reporter {
     pub(super) fn forget(&self, workflow: &str) {
         lock(&self.running).remove(workflow);
         lock(&self.notes).remove(workflow);
+        lock(&self.warnings).remove(workflow);
     }
 
     /// Returns the statuses of this node's workflows, as they are now.
@@ -270,6 +281,9 @@ impl Reporter {
         let mut status = status::of(workflow, &self.core.name, now_ms);
         status.version = Some(running.told.version);
         status.since_ms = Some(running.since_ms);
+        if let Some(warning) = lock(&self.warnings).get(&status.workflow) {
+            add_warning(&mut status, warning);
+        }
         let is_late = now_ms.saturating_sub(running.since_ms) > ANSWER_WITHIN_MS;
         if status.state == WorkflowState::Probing && is_late {
             let reason = || Vacancy::Unanswered.to_string();
@@ -436,6 +450,19 @@ impl Reporter {
         operations.push(Operation::Commit(transaction));
         Some(streams)
     }
+}
+
+/// Adds a warning to the one of the source's report: `reason` would mark a healthy workflow as stalled.
+fn add_warning(status: &mut WorkflowStatus, warning: &str) {
+    let Some(source) = &mut status.source else {
+        return;
+    };
+    let empty = || json!(hermod_sdk::SourceReport::default());
+    let report = source.more.report.get_or_insert_with(empty);
+    report["warning"] = match report["warning"].as_str() {
+        Some(own) => format!("{own}. {warning}").into(),
+        None => warning.into(),
+    };
 }
 
 /// What keeps a workflow's status.

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use hermod_engine::Ownership;
 use hermod_history::Arrival;
+use hermod_sdk::Problem;
 use hermod_storage::{Expect, Key, Operation, Read, StoreErrorKind, Transaction};
 use serde_json::json;
 use tokio::sync::mpsc;
@@ -69,8 +70,8 @@ impl Start {
         let bundle = core.registry().bundle_of(wanted.document()).await;
         let sealed = bundle.map_err(|error| error.to_string())?;
         let bundle = core.unsealed_bundle(sealed.clone())?;
-        let checked = catalog::check(&bundle).map_err(|problems| said(&problems))?;
-        let plan = checked.plan;
+        let (checked, unknown_keys) = catalog::check_with_unknown_keys(&bundle);
+        let plan = checked.map_err(|problems| said(&problems))?.plan;
         let epoch = taken.grant.epoch;
         let checkpoint = self.checkpoint(id, &plan.source.id, epoch).await?;
         traces::note(core, &plan, &sealed, checkpoint.generation).await?;
@@ -95,6 +96,7 @@ impl Start {
         let started = core.engine.start_owned(plan, ownership).await;
         let workflow = started.map_err(|error| error.to_string())?;
         self.view.add(&workflow);
+        self.warn_of_unknown_keys(id, &unknown_keys);
         let (handle, ended, name) = (workflow.clone(), self.ended.clone(), id.to_owned());
         let lost = taken.lost.clone();
         core.tasks.spawn("end of a workflow", async move {
@@ -125,6 +127,24 @@ impl Start {
             tenant.drain(core);
         }
         Ok(tenant)
+    }
+
+    /// Warns, in the log and in the status, of keys that an earlier release stored and that have no effect.
+    fn warn_of_unknown_keys(&self, id: &str, unknown_keys: &[Problem]) {
+        const SHOWN_MAX: usize = 10;
+        let keys = unknown_keys.iter().take(SHOWN_MAX).map(Problem::to_string);
+        let keys = keys.collect::<Vec<_>>().join(". ");
+        let warning = (!keys.is_empty()).then(|| {
+            tracing::warn!(
+                workflow = id,
+                keys,
+                "the workflow has unknown keys, which are ignored; correct or remove them"
+            );
+            format!(
+                "The workflow has unknown keys, which are ignored; correct or remove them. {keys}"
+            )
+        });
+        self.reporter.set_warning(id, warning);
     }
 
     /// Returns what is remembered of the start: also who had the workflow before, and whether that node had given it back.

@@ -1,0 +1,229 @@
+//! Measures what a Protobuf message decodes to, from its wire format and without allocating (I9).
+//!
+//! Source: "Encoding" in the guides of Protocol Buffers.
+
+use hermod_sdk::NESTING_MAX;
+use prost_reflect::{DynamicMessage, Kind, MessageDescriptor, ReflectMessage as _, Value};
+
+use crate::{
+    Misfit,
+    budget::{Budget, MEMBER_BYTES, VALUE_BYTES},
+};
+
+/// The message type that holds another message as bytes.
+pub(super) const ANY: &str = "google.protobuf.Any";
+
+/// Wire types.
+const VARINT: u64 = 0;
+const FIXED_64: u64 = 1;
+const DELIMITED: u64 = 2;
+const GROUP_START: u64 = 3;
+const GROUP_END: u64 = 4;
+const FIXED_32: u64 = 5;
+
+/// Charged for a field that has no default to write, which bounds the time spent on wide messages.
+const SKIPPED_FIELD_BYTES: usize = 2;
+
+/// Decodes a message if the budget covers it.
+pub(super) fn decode_within(
+    descriptor: &MessageDescriptor,
+    data: &[u8],
+    depth: usize,
+    budget: &mut Budget,
+) -> Result<DynamicMessage, Misfit> {
+    charge(descriptor, data, depth, budget)?;
+    DynamicMessage::decode(descriptor.clone(), data).map_err(|_| damaged(descriptor))
+}
+
+/// Charges for a message, defaults included.
+pub(super) fn charge(
+    descriptor: &MessageDescriptor,
+    mut data: &[u8],
+    depth: usize,
+    budget: &mut Budget,
+) -> Result<(), Misfit> {
+    match message(Some(descriptor), &mut data, depth, budget) {
+        Ok(()) if data.is_empty() => Ok(()),
+        Err(Stop::Limit(misfit)) => Err(misfit),
+        Ok(()) | Err(Stop::Malformed) => Err(damaged(descriptor)),
+    }
+}
+
+/// Charges for the content of every `Any` in a decoded message. The library unpacks each with a fresh recursion limit, so a chain
+/// of them would overflow the stack.
+pub(super) fn charge_any(
+    message: &DynamicMessage,
+    depth: usize,
+    budget: &mut Budget,
+) -> Result<(), Misfit> {
+    if depth > NESTING_MAX {
+        return Err(too_deep());
+    }
+    let descriptor = message.descriptor();
+    if descriptor.full_name() == ANY {
+        let (url, data) = (
+            message.get_field_by_number(1),
+            message.get_field_by_number(2),
+        );
+        let name = url
+            .as_ref()
+            .and_then(|url| url.as_str()?.rsplit('/').next());
+        let packed = name.and_then(|name| descriptor.parent_pool().get_message_by_name(name));
+        // A type that is not known is reported when the message is written as JSON.
+        let Some((packed, data)) = packed.zip(data.as_ref().and_then(|data| data.as_bytes()))
+        else {
+            return Ok(());
+        };
+        let content = decode_within(&packed, data, depth + 1, budget)?;
+        return charge_any(&content, depth + 1, budget);
+    }
+    let fields = message.fields().map(|(_, value)| value);
+    let extensions = message.extensions().map(|(_, value)| value);
+    for value in fields.chain(extensions) {
+        let items = value.as_list().into_iter().flatten();
+        let entries = value.as_map().into_iter().flat_map(|map| map.values());
+        let values = items.chain(entries).chain([value]);
+        for nested in values.filter_map(Value::as_message) {
+            charge_any(nested, depth + 1, budget)?;
+        }
+    }
+    Ok(())
+}
+
+fn damaged(descriptor: &MessageDescriptor) -> Misfit {
+    let name = descriptor.full_name();
+    Misfit::new(format!("is no message `{name}`, or is damaged"))
+}
+
+fn too_deep() -> Misfit {
+    Misfit::new("is nested too deep to be read")
+}
+
+/// Why measuring ended early.
+enum Stop {
+    Malformed,
+    Limit(Misfit),
+}
+
+impl From<Misfit> for Stop {
+    fn from(misfit: Misfit) -> Self {
+        Self::Limit(misfit)
+    }
+}
+
+/// Measures fields up to the end of the data or of a group. An unknown group has no descriptor.
+fn message(
+    descriptor: Option<&MessageDescriptor>,
+    data: &mut &[u8],
+    depth: usize,
+    budget: &mut Budget,
+) -> Result<(), Stop> {
+    if depth > NESTING_MAX {
+        return Err(too_deep().into());
+    }
+    if let Some(descriptor) = descriptor {
+        defaults(descriptor, budget)?;
+    }
+    let mut has_message = false;
+    while !data.is_empty() {
+        let key = varint(data)?;
+        let (number, wire_type) = (u32::try_from(key >> 3), key & 7);
+        if wire_type == GROUP_END {
+            break;
+        }
+        let number = number.map_err(|_| Stop::Malformed)?;
+        let (kind, name_bytes) = descriptor.map_or((None, 0), |of| field_of(of, number));
+        budget.charge(name_bytes)?;
+        has_message |= matches!(kind, Some(Kind::Message(_)));
+        value(kind.as_ref(), wire_type, data, depth, budget)?;
+    }
+    // A map entry without a value stands for a message with all of its defaults.
+    let entry = descriptor.filter(|descriptor| !has_message && descriptor.is_map_entry());
+    if let Some(Kind::Message(absent)) = entry.map(|entry| entry.map_entry_value_field().kind()) {
+        defaults(&absent, budget)?;
+    }
+    Ok(())
+}
+
+/// Returns the type of a field, and the cost of its name unless [`defaults`] has charged for it.
+fn field_of(descriptor: &MessageDescriptor, number: u32) -> (Option<Kind>, usize) {
+    if let Some(field) = descriptor.get_field(number) {
+        let name_bytes = MEMBER_BYTES + field.json_name().len();
+        let name_bytes = usize::from(field.supports_presence()) * name_bytes;
+        return (Some(field.kind()), name_bytes);
+    }
+    descriptor.get_extension(number).map_or((None, 0), |field| {
+        (Some(field.kind()), MEMBER_BYTES + field.json_name().len())
+    })
+}
+
+/// Charges for the fields that are written whether or not they are set.
+fn defaults(descriptor: &MessageDescriptor, budget: &mut Budget) -> Result<(), Misfit> {
+    descriptor.fields().try_for_each(|field| {
+        if field.supports_presence() {
+            return budget.charge(SKIPPED_FIELD_BYTES);
+        }
+        let symbol = symbol_bytes(Some(&field.kind()), 0);
+        budget.charge(MEMBER_BYTES + field.json_name().len() + VALUE_BYTES + symbol)
+    })
+}
+
+/// Measures one occurrence of a field.
+fn value(
+    kind: Option<&Kind>,
+    wire_type: u64,
+    data: &mut &[u8],
+    depth: usize,
+    budget: &mut Budget,
+) -> Result<(), Stop> {
+    budget.charge(VALUE_BYTES)?;
+    let mut content = match wire_type {
+        VARINT => return Ok(budget.charge(symbol_bytes(kind, varint(data)?))?),
+        FIXED_64 => return take(data, 8).map(drop),
+        FIXED_32 => return take(data, 4).map(drop),
+        GROUP_START => return message(kind.and_then(Kind::as_message), data, depth + 1, budget),
+        DELIMITED => {
+            let length = varint(data)?;
+            take(data, length)?
+        }
+        _ => return Err(Stop::Malformed),
+    };
+    let packed = match kind {
+        Some(Kind::Message(nested)) => {
+            message(Some(nested), &mut content, depth + 1, budget)?;
+            return content.is_empty().then_some(()).ok_or(Stop::Malformed);
+        }
+        None | Some(Kind::String | Kind::Bytes) => return Ok(budget.charge(content.len())?),
+        Some(Kind::Double | Kind::Fixed64 | Kind::Sfixed64) => FIXED_64,
+        Some(Kind::Float | Kind::Fixed32 | Kind::Sfixed32) => FIXED_32,
+        Some(_) => VARINT,
+    };
+    while !content.is_empty() {
+        value(kind, packed, &mut content, depth, budget)?;
+    }
+    Ok(())
+}
+
+/// Returns the length of an enum value's name; 0 for other types.
+fn symbol_bytes(kind: Option<&Kind>, number: u64) -> usize {
+    let symbols = kind.and_then(Kind::as_enum);
+    let symbol = symbols.and_then(|symbols| symbols.get_value((number as u32).cast_signed()));
+    symbol.map_or(0, |symbol| symbol.name().len())
+}
+
+fn take<'a>(data: &mut &'a [u8], length: u64) -> Result<&'a [u8], Stop> {
+    let length = usize::try_from(length).map_err(|_| Stop::Malformed)?;
+    data.split_off(..length).ok_or(Stop::Malformed)
+}
+
+fn varint(data: &mut &[u8]) -> Result<u64, Stop> {
+    let mut number = 0;
+    for shift in (0..64).step_by(7) {
+        let byte = data.split_off_first().ok_or(Stop::Malformed)?;
+        number |= u64::from(byte & 0x7f) << shift;
+        if *byte < 0x80 {
+            return Ok(number);
+        }
+    }
+    Err(Stop::Malformed)
+}

@@ -1,0 +1,50 @@
+//! Estimates the memory that a JSON text takes once it is parsed, without parsing it.
+
+/// Memory limit of one parsed payload (I9). `[0,0,…]` takes 50 times its length, and compresses to almost nothing.
+pub(crate) const PARSED_BYTES_MAX: usize = 512 << 20;
+
+/// Memory of a value, and the additional memory of an object's member and of an array or object.
+const VALUE_BYTES: usize = 96;
+const MEMBER_BYTES: usize = 64;
+const CONTAINER_BYTES: usize = 384;
+
+/// Returns whether parsing the text would exceed [`PARSED_BYTES_MAX`].
+pub(crate) fn exceeds_limit(text: &[u8]) -> bool {
+    // No byte costs more than an opening bracket, so ordinary payloads are not scanned.
+    if text.len() <= PARSED_BYTES_MAX / CONTAINER_BYTES {
+        return false;
+    }
+    let (mut footprint, mut in_string) = (0_usize, false);
+    let mut bytes = text.iter();
+    while let Some(byte) = bytes.next() {
+        match (in_string, byte) {
+            (_, b'"') => in_string = !in_string,
+            (true, b'\\') => {
+                bytes.next();
+            }
+            (false, b',') => footprint += VALUE_BYTES,
+            (false, b':') => footprint += MEMBER_BYTES,
+            (false, b'[' | b'{') => footprint += CONTAINER_BYTES,
+            _ => {}
+        }
+        if footprint > PARSED_BYTES_MAX {
+            return true;
+        }
+    }
+    false
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::Payload;
+
+    #[test]
+    fn i9_a_payload_with_too_many_values_is_not_parsed() {
+        let zeros = "0,".repeat(6_000_000);
+        let mut dense = Payload::from(format!("[{zeros}0]"));
+        let error = dense.value().unwrap_err().to_string();
+        assert!(error.contains("more than 512 MiB"), "{error}");
+        // The same bytes in a string, behind an escaped quote, are one value.
+        assert!(Payload::from(format!(r#"["\"{zeros}"]"#)).value().is_ok());
+    }
+}
