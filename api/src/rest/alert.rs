@@ -18,6 +18,7 @@ use super::{
     call::{Call, Reply},
     failure::{invalid_at, missing},
     shape::Whole,
+    workflow::redact::for_caller,
 };
 use crate::{Code, problem::Problem};
 
@@ -45,7 +46,7 @@ async fn kept<T: DeserializeOwned>(shared: &Shared, prefix: &str) -> Result<Vec<
         .collect())
 }
 
-pub(crate) async fn list(shared: Arc<Shared>, _: Call) -> Result<Reply, Problem> {
+pub(crate) async fn list(shared: Arc<Shared>, call: Call) -> Result<Reply, Problem> {
     let mut data: Vec<Alert> = kept(&shared, ALERTS).await?;
     data.sort_by_key(|alert| {
         (
@@ -53,12 +54,14 @@ pub(crate) async fn list(shared: Arc<Shared>, _: Call) -> Result<Reply, Problem>
             std::cmp::Reverse(alert.solved_ms.unwrap_or(alert.since_ms)),
         )
     });
+    let data = for_caller(&call, data);
     Ok(Reply::json(&Whole { data }))
 }
 
-pub(crate) async fn notices(shared: Arc<Shared>, _: Call) -> Result<Reply, Problem> {
+pub(crate) async fn notices(shared: Arc<Shared>, call: Call) -> Result<Reply, Problem> {
     let mut data: Vec<Notice> = kept(&shared, NOTICES).await?;
     data.reverse();
+    let data = for_caller(&call, data);
     Ok(Reply::json(&Whole { data }))
 }
 

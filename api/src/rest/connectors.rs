@@ -7,6 +7,7 @@ use super::{
     call::{Call, Reply},
     failure::missing,
     shape::{Connectors, Logs},
+    workflow::redact::for_caller,
 };
 use crate::{LogLevel, platform::Direction, problem::Problem};
 
@@ -65,5 +66,6 @@ pub(crate) async fn logs(shared: Arc<Shared>, call: Call) -> Result<Reply, Probl
             && workflow.is_none_or(|id| line.workflow.as_deref() == Some(id))
     });
     data.drain(..data.len().saturating_sub(limit));
+    let data = for_caller(&call, data);
     Ok(Reply::json(&Logs { data, next }))
 }

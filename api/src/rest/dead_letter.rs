@@ -3,15 +3,13 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use hermod_storage::{
-    Kind,
-    registry::{AccessRole, Audit},
-};
+use hermod_storage::{Kind, registry::Audit};
 
 use super::{
     Shared,
     call::{Call, Reply},
     failure::{forbidden, invalid_at, missing},
+    workflow::redact::{for_caller, may_see_payloads},
 };
 use crate::{
     platform::{DeadLetterQuery, Payload, Replay, Selection},
@@ -21,22 +19,22 @@ use crate::{
 pub(crate) async fn list(shared: Arc<Shared>, call: Call) -> Result<Reply, Problem> {
     shared.registry.get(Kind::Workflow, call.id()).await?;
     let text = |name| call.text(name).map(str::to_owned);
+    let may_read = may_see_payloads(&call);
     let query = DeadLetterQuery {
         node: text("node"),
         sink: text("sink"),
         kind: text("kind"),
         message: text("message"),
         origin: text("origin"),
-        reason: text("reason"),
+        // I10: a Viewer's groups are by origin and kind alone, and a filter on the real reason would confirm guesses.
+        reason: text("reason").filter(|_| may_read),
         closed: call.flag("closed"),
         from: call.number("from", 0),
         limit: call.number("limit", 50) as usize,
     };
-    // A list is for those who look; what stands in messages is for those who mend.
-    let may_read = call.caller()?.role >= AccessRole::Editor;
     let contains = call.text("contains");
-    if contains.is_some() && !may_read {
-        let message = "what stands in messages is searched by those with the role Editor";
+    if (contains.is_some() || query.message.is_some()) && !may_read {
+        let message = "searching by message content or message id needs the role Editor";
         return Err(forbidden(message));
     }
     let platform = &shared.platform;
@@ -49,6 +47,7 @@ pub(crate) async fn list(shared: Arc<Shared>, call: Call) -> Result<Reply, Probl
         letter.message = None;
         letter.content = letter.content.take().filter(|_| is_shown);
     }
+    page.data = for_caller(&call, page.data);
     Ok(Reply::json(&page))
 }
 
@@ -122,16 +121,14 @@ pub(crate) async fn discard(shared: Arc<Shared>, call: Call) -> Result<Reply, Pr
 pub(crate) async fn groups(shared: Arc<Shared>, call: Call) -> Result<Reply, Problem> {
     shared.registry.get(Kind::Workflow, call.id()).await?;
     let of = Some(call.id());
-    Ok(Reply::json(
-        &shared.platform.dead_letter_groups_extended(of).await?,
-    ))
+    let groups = shared.platform.dead_letter_groups_extended(of).await?;
+    Ok(Reply::json(&for_caller(&call, groups)))
 }
 
 /// Counts those of all workflows.
-pub(crate) async fn all_groups(shared: Arc<Shared>, _: Call) -> Result<Reply, Problem> {
-    Ok(Reply::json(
-        &shared.platform.dead_letter_groups_extended(None).await?,
-    ))
+pub(crate) async fn all_groups(shared: Arc<Shared>, call: Call) -> Result<Reply, Problem> {
+    let groups = shared.platform.dead_letter_groups_extended(None).await?;
+    Ok(Reply::json(&for_caller(&call, groups)))
 }
 
 /// Puts one back, changed where another payload is given.

@@ -4,6 +4,7 @@ use std::{collections::VecDeque, sync::Arc};
 
 use bytes::Bytes;
 use hermod_storage::registry::AccessRole;
+use serde::Serialize;
 use tokio::time::Instant;
 
 use super::{
@@ -12,6 +13,7 @@ use super::{
     connectors::level,
     latest::{Kept, Told},
     stream::{self, Next, Teller, event},
+    workflow::redact::{Redact, may_see_payloads},
 };
 use crate::{LogLevel, LogRing, problem::Problem};
 
@@ -24,6 +26,7 @@ struct News {
     /// The only workflow that is told of, and what is known of it.
     workflow: Option<(String, Arc<Kept>)>,
     with_logs: bool,
+    may_see_payloads: bool,
     next_line: u64,
     told: Told,
 }
@@ -35,11 +38,18 @@ pub(crate) async fn open(shared: Arc<Shared>, call: Call) -> Result<Reply, Probl
         level: level(&call),
         workflow: workflow.map(|id| (id.to_owned(), shared.latest.of(id))),
         with_logs: call.flag("logs"),
+        may_see_payloads: may_see_payloads(&call),
         next_line: ring.next(),
         ring,
         told: Told::default(),
     };
-    stream::open(shared, call, AccessRole::Viewer, news)
+    // I10: a stream with error details ends when its reader is demoted to Viewer.
+    let role = if news.may_see_payloads {
+        AccessRole::Editor
+    } else {
+        AccessRole::Viewer
+    };
+    stream::open(shared, call, role, news)
 }
 
 impl Teller for News {
@@ -50,7 +60,7 @@ impl Teller for News {
         };
         let fresh = self.told.fresh(&statuses, Instant::now());
         if fresh.is_first || !fresh.statuses.is_empty() {
-            news.push_back(event("status", &fresh.statuses));
+            news.push_back(self.event("status", &fresh.statuses));
         }
         if !fresh.gone.is_empty() {
             news.push_back(event("gone", &fresh.gone));
@@ -63,6 +73,16 @@ impl Teller for News {
 }
 
 impl News {
+    /// Makes an event of what this reader may see of the items.
+    fn event<T: Clone + Redact + Serialize>(&self, name: &str, items: &[&T]) -> Bytes {
+        if self.may_see_payloads {
+            return event(name, &items);
+        }
+        let mut items: Vec<T> = items.iter().copied().cloned().collect();
+        items.redact();
+        event(name, &items)
+    }
+
     fn look_at_logs(&mut self, news: &mut VecDeque<Bytes>) {
         let (lines, next) = self.ring.since(self.next_line, LINES_MAX);
         let missed = next - self.next_line - lines.len() as u64;
@@ -77,7 +97,7 @@ impl News {
         };
         let lines: Vec<_> = lines.iter().filter(fits).collect();
         if !lines.is_empty() {
-            news.push_back(event("logs", &lines));
+            news.push_back(self.event("logs", &lines));
         }
     }
 }

@@ -14,6 +14,7 @@ use super::{
     Shared,
     call::{Call, Reply},
     failure::invalid_at,
+    workflow::redact::for_caller,
 };
 use crate::{
     platform::{CourseQuery, EventQuery},
@@ -75,9 +76,10 @@ pub(crate) async fn timeline(shared: Arc<Shared>, call: Call) -> Result<Reply, P
         limit,
     };
     let mut timeline = shared.platform.events(&query).await?;
-    let mut events = std::mem::take(&mut timeline.data);
+    let mut events = for_caller(&call, std::mem::take(&mut timeline.data));
     events.extend(done(&shared, workflow.as_deref(), (from_ms, until_ms)).await?);
     let alerts = alerts(&shared, workflow.as_deref(), (from_ms, until_ms)).await?;
+    let alerts = for_caller(&call, alerts);
     let news = alerts.iter().filter(|alert| !is_told(alert, &events));
     let news: Vec<_> = news.map(event_of_alert).collect();
     events.extend(news);

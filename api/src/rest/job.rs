@@ -13,6 +13,7 @@ use super::{
     dead_letter::{is_one_choice, with_choice},
     failure::{invalid_at, missing},
     shape::Whole,
+    workflow::redact::for_caller,
 };
 use crate::{
     platform::{self, JobAction, JobDraft, JobMore, JobState, Selection, extended::Job},
@@ -108,11 +109,13 @@ pub(crate) async fn list(shared: Arc<Shared>, call: Call) -> Result<Reply, Probl
         .filter(|job| workflow.is_none_or(|workflow| job.workflow == workflow))
         .collect();
     data.sort_by(|a, b| b.id.cmp(&a.id));
+    let data = for_caller(&call, data);
     Ok(Reply::json(&Whole { data }))
 }
 
 pub(crate) async fn read(shared: Arc<Shared>, call: Call) -> Result<Reply, Problem> {
-    Ok(Reply::json(&one(&shared, call.id(), Read::Local).await?))
+    let job = one(&shared, call.id(), Read::Local).await?;
+    Ok(Reply::json(&for_caller(&call, job)))
 }
 
 pub(crate) async fn cancel(shared: Arc<Shared>, call: Call) -> Result<Reply, Problem> {

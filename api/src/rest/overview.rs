@@ -12,6 +12,7 @@ use super::{
     Shared,
     call::{Call, Reply},
     shape::{Overview, WorkflowBrief},
+    workflow::redact::for_caller,
 };
 use crate::problem::Problem;
 
@@ -29,7 +30,7 @@ pub(crate) async fn overview(shared: Arc<Shared>, call: Call) -> Result<Reply, P
         data: if call.flag("names") {
             Vec::new()
         } else {
-            briefs(&shared).await?
+            briefs(&shared, &call).await?
         },
         sources: names(&shared, Kind::Source).await?,
         sinks: names(&shared, Kind::Sink).await?,
@@ -37,9 +38,9 @@ pub(crate) async fn overview(shared: Arc<Shared>, call: Call) -> Result<Reply, P
     Ok(Reply::long(&call, &overview))
 }
 
-async fn briefs(shared: &Shared) -> Result<Vec<WorkflowBrief>, Problem> {
+async fn briefs(shared: &Shared, call: &Call) -> Result<Vec<WorkflowBrief>, Problem> {
     let workflows = shared.registry.all(Kind::Workflow).await?;
-    let statuses = shared.platform.statuses_extended().await.into_iter();
+    let statuses = for_caller(call, shared.platform.statuses_extended().await).into_iter();
     let mut statuses: HashMap<_, _> = statuses
         .map(|status| (status.workflow.clone(), status))
         .collect();

@@ -1,5 +1,8 @@
 //! Workflows: documents, versions, whether they run, and how they are.
 
+mod checks;
+pub(super) mod redact;
+
 use std::{
     collections::HashMap,
     sync::Arc,
@@ -9,30 +12,31 @@ use std::{
 use hermod_sdk::SourceCommand;
 use hermod_storage::{
     Expect, Kind, Lease, Read,
-    registry::{
-        DRAINING, Draft, Entity, Version, WORKER_TTL_MS, Worker, lease_of, sinks_beside,
-        sources_asked, workflow_of,
-    },
+    registry::{DRAINING, Draft, Entity, Version, WORKER_TTL_MS, Worker, lease_of, workflow_of},
 };
 use schemars::JsonSchema;
 use serde::Deserialize;
 use serde_json::{Map, Value};
 
+use self::redact::for_caller;
 use super::{
     Shared,
     call::{Call, Reply},
-    connection::{add_times, errors, new_id, same_id},
+    connection::{add_times, new_id, same_id},
     endpoints,
-    failure::{conflict, invalid, missing, stale},
+    failure::{conflict, missing, stale},
     found::found,
     resources,
     shape::{Findings, VersionView, Whole},
 };
 use crate::{
     clock::rfc3339_ms,
-    platform::{EndpointClaim, ProblemAt, extended::WorkflowStatus},
+    platform::{ProblemAt, extended::WorkflowStatus},
     problem::Problem,
-    secret::{mask_sealed, step},
+    secret::mask_sealed,
+};
+use checks::{
+    claim_endpoints, endpoint_conflicts, findings, reject_errors, stored_findings, valid,
 };
 
 /// Members that the API adds and takes back.
@@ -107,6 +111,13 @@ impl Around {
         })
     }
 
+    /// Removes from the statuses what the caller may not see.
+    fn redact_for(&mut self, call: &Call) {
+        if !redact::may_see_payloads(call) {
+            self.statuses.values_mut().for_each(redact::Redact::redact);
+        }
+    }
+
     /// Returns a workflow as it is shown.
     pub(crate) fn view(&self, entity: &Entity) -> Map<String, Value> {
         let mut document = entity.document.clone();
@@ -149,18 +160,24 @@ impl Around {
 pub(crate) async fn list(shared: Arc<Shared>, call: Call) -> Result<Reply, Problem> {
     let page = found(&shared, Kind::Workflow, &call).await?;
     let ids: Vec<_> = page.data.iter().map(|entity| &*entity.id).collect();
-    let around = Around::of(&shared, &ids).await?;
+    let mut around = Around::of(&shared, &ids).await?;
+    around.redact_for(&call);
     Ok(Reply::json(&page.map(|entity| around.view(&entity))))
 }
 
-async fn shown(shared: &Shared, id: &str) -> Result<(Map<String, Value>, Entity), Problem> {
+async fn shown(
+    shared: &Shared,
+    call: &Call,
+    id: &str,
+) -> Result<(Map<String, Value>, Entity), Problem> {
     let entity = shared.registry.get(Kind::Workflow, id).await?;
-    let around = Around::of(shared, &[id]).await?;
+    let mut around = Around::of(shared, &[id]).await?;
+    around.redact_for(call);
     Ok((around.view(&entity), entity))
 }
 
 pub(crate) async fn read(shared: Arc<Shared>, call: Call) -> Result<Reply, Problem> {
-    let (view, entity) = shown(&shared, call.id()).await?;
+    let (view, entity) = shown(&shared, &call, call.id()).await?;
     Ok(Reply::json(&view).etag(entity.version))
 }
 
@@ -170,120 +187,6 @@ pub(crate) fn stripped(mut document: Map<String, Value>) -> Map<String, Value> {
         document.remove(name);
     }
     document
-}
-
-/// Finds everything that is wrong with a workflow's document; pointers into the document.
-async fn findings(
-    shared: &Shared,
-    document: &Map<String, Value>,
-) -> Result<Vec<ProblemAt>, Problem> {
-    let bundle = shared.registry.bundle_of(document).await?;
-    let mut problems = dangling(document, &bundle);
-    // Where a part is missing, what the check says of it is that it is missing.
-    let missing = !problems.is_empty();
-    for problem in shared.platform.validate(&bundle) {
-        match problem.pointer.strip_prefix("/workflow") {
-            Some(pointer)
-                if missing
-                    && (pointer.ends_with("/ref_id") || pointer.ends_with("/config/source")) => {}
-            Some(pointer) => problems.push(ProblemAt {
-                pointer: pointer.to_owned(),
-                ..problem
-            }),
-            None => problems.push(ProblemAt {
-                pointer: String::new(),
-                message: format!("{}: {}", whose(&bundle, &problem.pointer), problem.message),
-                ..problem
-            }),
-        }
-    }
-    Ok(problems)
-}
-
-/// Says of which source or sink of a bundle a pointer is.
-fn whose(bundle: &Value, pointer: &str) -> String {
-    let mut parts = pointer.split('/').skip(1);
-    let (side, at) = (
-        parts.next().unwrap_or_default(),
-        parts.next().unwrap_or_default(),
-    );
-    let id = bundle
-        .pointer(&format!("/{side}/{at}/id"))
-        .and_then(Value::as_str);
-    match id {
-        Some(id) => format!("{} `{id}`", side.trim_end_matches('s')),
-        None => format!("`{pointer}`"),
-    }
-}
-
-/// Finds references to sources and sinks that do not exist.
-fn dangling(document: &Map<String, Value>, bundle: &Value) -> Vec<ProblemAt> {
-    let there = |side: &str, id: &str| {
-        let all = bundle.get(side).and_then(Value::as_array);
-        all.into_iter()
-            .flatten()
-            .any(|one| one.get("id").and_then(Value::as_str) == Some(id))
-    };
-    let problem = |pointer: String, side: &str, id: &str| ProblemAt {
-        pointer,
-        message: format!("there is no {} `{id}`", side.trim_end_matches('s')),
-        warning: false,
-    };
-    let mut problems = Vec::new();
-    let nodes = document.get("nodes").and_then(Value::as_array);
-    for (at, node) in nodes.into_iter().flatten().enumerate() {
-        let side = match node.get("type").and_then(Value::as_str) {
-            Some("source") => "sources",
-            Some("sink") => "sinks",
-            _ => continue,
-        };
-        if let Some(id) = node.get("ref_id").and_then(Value::as_str)
-            && !there(side, id)
-        {
-            problems.push(problem(format!("/nodes/{at}/ref_id"), side, id));
-        }
-    }
-    let asked = sources_asked(document).filter(|(_, id)| !there("sources", id));
-    problems.extend(asked.map(|(at, id)| {
-        let pointer = format!("/nodes/{at}/config/source");
-        problem(pointer, "sources", id)
-    }));
-    let beside = sinks_beside(document).filter(|(_, id)| !there("sinks", id));
-    problems.extend(beside.map(|(keys, id)| {
-        let pointer = keys.iter().fold(String::new(), |at, key| step(&at, key));
-        problem(pointer, "sinks", id)
-    }));
-    problems
-}
-
-/// Refuses a document that cannot run, or that the caller may not save. Keep the claim until the document is saved.
-async fn valid(
-    shared: &Shared,
-    call: &Call,
-    document: &Map<String, Value>,
-) -> Result<EndpointClaim, Problem> {
-    resources::authorize_workflow(shared, call, document, "").await?;
-    let problems = errors(findings(shared, document).await?);
-    if !problems.is_empty() {
-        return Err(invalid(problems));
-    }
-    let bundle = shared.registry.bundle_of(document).await?;
-    let relocate = |pointer: &str| endpoints::step_pointer(&bundle, pointer);
-    endpoints::claim(shared, &bundle, relocate).await
-}
-
-/// Returns [`findings`] and the endpoints that other workflows hold.
-async fn findings_and_conflicts(
-    shared: &Shared,
-    document: &Map<String, Value>,
-) -> Result<Vec<ProblemAt>, Problem> {
-    let mut problems = findings(shared, document).await?;
-    let bundle = shared.registry.bundle_of(document).await?;
-    for mut conflict in endpoints::conflicts(shared, &bundle).await {
-        conflict.pointer = endpoints::step_pointer(&bundle, &conflict.pointer);
-        problems.push(conflict);
-    }
-    Ok(problems)
 }
 
 fn draft(call: &Call, document: Map<String, Value>, expect: Expect, action: &'static str) -> Draft {
@@ -306,7 +209,7 @@ pub(crate) async fn create(shared: Arc<Shared>, mut call: Call) -> Result<Reply,
     }
     let draft = draft(&call, document, Expect::Absent, "workflow.create");
     shared.registry.save_workflow(&id, draft).await?;
-    let (view, entity) = shown(&shared, &id).await?;
+    let (view, entity) = shown(&shared, &call, &id).await?;
     Ok(Reply::made(&view).etag(entity.version))
 }
 
@@ -323,7 +226,7 @@ pub(crate) async fn update(shared: Arc<Shared>, mut call: Call) -> Result<Reply,
         .save_workflow(&id, draft)
         .await
         .map_err(stale)?;
-    let (view, entity) = shown(&shared, &id).await?;
+    let (view, entity) = shown(&shared, &call, &id).await?;
     Ok(Reply::json(&view).etag(entity.version))
 }
 
@@ -404,11 +307,12 @@ pub(crate) async fn start(shared: Arc<Shared>, call: Call) -> Result<Reply, Prob
     let id = call.id();
     let mut document = shared.registry.get(Kind::Workflow, id).await?.document;
     document.insert("active".to_owned(), true.into());
-    let _claim = valid(&shared, &call, &document).await?;
+    reject_errors(stored_findings(&shared, &document).await?)?;
+    let _claim = claim_endpoints(&shared, &document).await?;
     somebody_runs_it(&shared).await?;
     let audit = call.audit("workflow.start");
     shared.registry.set_active(id, true, &audit).await?;
-    let (view, entity) = shown(&shared, id).await?;
+    let (view, entity) = shown(&shared, &call, id).await?;
     Ok(Reply::json(&view).etag(entity.version))
 }
 
@@ -421,7 +325,7 @@ pub(crate) async fn stop(shared: Arc<Shared>, call: Call) -> Result<Reply, Probl
         let audit = call.audit("workflow.stop");
         shared.registry.set_active(id, false, &audit).await?;
     }
-    let (view, entity) = shown(&shared, id).await?;
+    let (view, entity) = shown(&shared, &call, id).await?;
     Ok(Reply::json(&view).etag(entity.version))
 }
 
@@ -434,7 +338,8 @@ fn answer_findings(problems: Vec<ProblemAt>) -> Reply {
 
 pub(crate) async fn validate_saved(shared: Arc<Shared>, call: Call) -> Result<Reply, Problem> {
     let entity = shared.registry.get(Kind::Workflow, call.id()).await?;
-    let problems = findings_and_conflicts(&shared, &entity.document).await?;
+    let mut problems = stored_findings(&shared, &entity.document).await?;
+    problems.extend(endpoint_conflicts(&shared, &entity.document).await?);
     Ok(answer_findings(problems))
 }
 
@@ -458,7 +363,9 @@ pub(crate) async fn validate(shared: Arc<Shared>, call: Call) -> Result<Reply, P
         problems.extend(endpoints::conflicts(&shared, &bundle).await);
         return Ok(answer_findings(problems));
     };
-    let mut problems = findings_and_conflicts(&shared, &stripped(workflow.clone())).await?;
+    let workflow = stripped(workflow.clone());
+    let mut problems = findings(&shared, &workflow).await?;
+    problems.extend(endpoint_conflicts(&shared, &workflow).await?);
     for problem in &mut problems {
         problem.pointer.insert_str(0, "/workflow");
     }
@@ -468,7 +375,7 @@ pub(crate) async fn validate(shared: Arc<Shared>, call: Call) -> Result<Reply, P
 pub(crate) async fn status(shared: Arc<Shared>, call: Call) -> Result<Reply, Problem> {
     shared.registry.get(Kind::Workflow, call.id()).await?;
     match shared.platform.status_extended(call.id()).await? {
-        Some(status) => Ok(Reply::json(&status)),
+        Some(status) => Ok(Reply::json(&for_caller(&call, status))),
         None => Err(missing("the workflow has not run yet")),
     }
 }
@@ -541,6 +448,6 @@ pub(crate) async fn rollback(shared: Arc<Shared>, call: Call) -> Result<Reply, P
         .save_workflow(id, draft)
         .await
         .map_err(stale)?;
-    let (view, entity) = shown(&shared, id).await?;
+    let (view, entity) = shown(&shared, &call, id).await?;
     Ok(Reply::json(&view).etag(entity.version))
 }

@@ -56,7 +56,10 @@ async fn groups_are_for_who_looks_and_name_who_is_silent() {
     desk.furnish(&ann).await;
     let eve = desk.visitor("eve", AccessRole::Viewer).await;
     let found = desk.get(&eve, &format!("{PATH}/groups")).await.json();
-    assert_eq!(found["groups"][0]["reason"], "row # is refused");
+    assert_eq!(found["groups"][0]["count"], 3);
+    assert!(!found.to_string().contains("is refused"), "{found}");
+    let detailed = desk.get(&ann, &format!("{PATH}/groups")).await.json();
+    assert_eq!(detailed["groups"][0]["reason"], "row # is refused");
     assert_eq!(found["nodes"][1], json!({"node": "n2", "answered": false}));
     let all = desk.get(&eve, "/api/dead-letters/groups").await.json();
     assert_eq!(all["groups"][0]["workflow"], "any");
@@ -90,8 +93,11 @@ async fn a_job_is_kept_journaled_listed_and_cancelled() {
     );
     let id = begun["id"].as_str().unwrap();
     let eve = desk.visitor("eve", AccessRole::Viewer).await;
-    let one = desk.get(&eve, &format!("/api/jobs/{id}")).await.json();
+    let one = desk.get(&ann, &format!("/api/jobs/{id}")).await.json();
     assert_eq!(one, begun);
+    let redacted = desk.get(&eve, &format!("/api/jobs/{id}")).await.json();
+    assert_eq!(redacted["state"], "running");
+    assert_ne!(redacted["which"]["reason"], which["reason"]);
     for (query, count) in [("", 1), ("?workflow=w", 1), ("?workflow=v", 0)] {
         let list = desk.get(&eve, &format!("/api/jobs{query}")).await.json();
         assert_eq!(list["data"].as_array().unwrap().len(), count, "{query}");

@@ -1,0 +1,58 @@
+//! Summaries of errors for Viewers. Every function returns a constant, so nothing of its input can pass (I10).
+
+/// For an error of no known class.
+pub(super) const HIDDEN: &str = "details may contain message data and need the role Editor";
+
+/// Classes of errors, each with lower-case phrases that identify it. The first match wins.
+#[rustfmt::skip]
+const CLASSES: &[(&str, &[&str])] = &[
+    ("the workflow has unknown keys, which are ignored; validate it to list them", &["has unknown keys"]),
+    ("waiting for approval", &["waits for approval"]),
+    ("authentication failed or permission was denied", &["answered with 401", "answered with 403"]),
+    ("the server is throttling requests", &["answered with 429"]),
+    ("the server rejected the request with a 4xx error", &["answered with 4"]),
+    ("the server answered with a 5xx error", &["answered with 5"]),
+    ("the connection was refused", &["connection refused"]),
+    ("the host name cannot be resolved", &["dns error", "failed to lookup address", "name or service not known"]),
+    ("the connection was lost", &["connection reset", "connection closed", "broken pipe"]),
+    ("the server is unreachable", &["unreachable", "no route to host", "error connecting", "is the server running"]),
+    ("the TLS connection failed", &["certificate", "handshake"]),
+    ("authentication failed or permission was denied", &["authentication", "permission denied", "access denied", "unauthorized", "not authorized"]),
+    ("the disk, the data quota or the buffer is full", &["`data_quota`", "no space left", "buffer is at its limit", "no room", "the source waits"]),
+    ("the data violates a constraint", &["violates", "duplicate entry", "constraint"]),
+    ("a message is too large", &["too large", " mib"]),
+    ("a message does not match its schema", &["does not fit", "schema mismatch"]),
+    ("a message is not valid JSON", &["is not json", "is no json"]),
+    ("a program failed on a message", &["function call error"]),
+    ("a table, file or other object does not exist", &["does not exist", "no such file"]),
+    ("no answer in time", &["timed out", "timeout", "in time", "has not answered", "no answer"]),
+    ("the node that ran it is not responding", &["not been heard of", "not heard of", "last heard of"]),
+    ("the data log is damaged", &["damage"]),
+    ("an internal task failed", &["panicked"]),
+];
+
+/// Returns the class of an error.
+pub(super) fn of_error(text: &str) -> &'static str {
+    let text = text.to_ascii_lowercase();
+    let mut classes = CLASSES.iter();
+    let class = classes.find(|(_, phrases)| phrases.iter().any(|phrase| text.contains(phrase)));
+    class.map_or(HIDDEN, |(summary, _)| summary)
+}
+
+/// Describes a kind of dead letter.
+pub(super) fn of_dead_letter(kind: &str) -> &'static str {
+    match kind {
+        "transform" => "a step failed on the message",
+        "decode" => "the message cannot be decoded",
+        "rejected" => "the sink rejected the message",
+        "invalid" => "the message is not valid for the sink",
+        "unavailable" => "the sink was unreachable",
+        "throttled" => "the sink was throttling requests",
+        "auth" => "the sink rejected the credentials",
+        "oversized" => "the message is too large",
+        "damaged" => "messages were lost to damage of the data log",
+        "quarantined" | "quarantined_replay" => "the message crashed the node repeatedly",
+        "approval" => "waiting for approval",
+        _ => HIDDEN,
+    }
+}

@@ -1,0 +1,52 @@
+//! A small message that expands to gigabytes is one dead letter, and the next message is delivered.
+
+use serde_json::{Value, json};
+
+use super::through;
+use crate::{
+    documents::lines,
+    platform::{Platform, post},
+    process::wait_for,
+};
+
+#[test]
+fn i9_a_message_that_expands_beyond_the_limits_is_one_dead_letter() {
+    let directory = tempfile::tempdir().unwrap();
+    let platform = Platform::start(directory.path(), &[]);
+    let fields: Vec<_> = (1..=40)
+        .map(|n| format!("string field_{n} = {n};"))
+        .collect();
+    let proto = format!(
+        "syntax = \"proto3\"; message List {{ repeated Item items = 1; }} message Item {{ {} }}",
+        fields.join(" ")
+    );
+    let avro = json!({"type": "array", "items": "null"}).to_string();
+    let cases = [
+        (
+            "protobuf",
+            proto,
+            b"\x0a\x00".repeat(500_000),
+            &b"\x0a\x00"[..],
+        ),
+        (
+            "avro",
+            avro,
+            b"\xfe\xff\xff\xff\xff\x7f\x00".to_vec(),
+            b"\x02\x00",
+        ),
+    ];
+    for (format, schema, large, small) in cases {
+        let mut bundle = through(format, &[]);
+        bundle["sources"][0]["decode"] = json!({"format": format, "schema": schema});
+        platform.run(&bundle);
+        assert_eq!(post(platform.node.address, format, &large), 200);
+        assert_eq!(post(platform.node.address, format, small), 200);
+        let file = directory.path().join(format!("{format}.ndjson"));
+        wait_for("the next message is delivered", || lines(&file).pop());
+        let path = format!("/api/workflows/{format}/dead-letters");
+        let letters = platform.call("GET", &path, &Value::Null).json();
+        assert_eq!(letters["total"], 1, "{letters}");
+        let reason = letters["data"][0]["reason"].as_str().unwrap();
+        assert!(reason.contains("is too large"), "{format}: {reason}");
+    }
+}
