@@ -94,16 +94,25 @@ struct Route {
     rules: Vec<Judge>,
 }
 
-fn read(section: &mut Section<'_>, key: &'static str, report: &mut Report) -> Option<Configured> {
-    let before = report.problems.len();
-    let mut field = section.value("field").cloned();
-    if key != "cases" && field.take().is_some_and(|field| field != "") {
+/// Returns the `field` of a switch. A router has none, and reports one that is set.
+fn switch_field(section: &mut Section<'_>, key: &str, report: &mut Report) -> Option<Value> {
+    let field = section.value("field")?;
+    if key == "cases" {
+        return Some(field.clone());
+    }
+    if field != "" {
         report.unknown_keys.push(Problem {
             pointer: section.at("field"),
             message: "unknown key `field`; set it in each of the `rules`, or use a `switch`"
                 .to_owned(),
         });
     }
+    None
+}
+
+fn read(section: &mut Section<'_>, key: &'static str, report: &mut Report) -> Option<Configured> {
+    let before = report.problems.len();
+    let field = switch_field(section, key, report);
     let program = if key == "cases" && section.value(script::KEY).is_some() {
         Some(script::read(section, Purpose::Value, report)?)
     } else {
