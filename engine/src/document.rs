@@ -226,7 +226,7 @@ impl Default for DeliveryPlan {
                 wait_ms: 0,
             },
             retry: RetryPlan {
-                max_retries: 3,
+                max_retries: RetryPlan::UNSET,
                 interval_ms: 100,
                 interval_ms_max: 30_000,
             },

@@ -80,7 +80,6 @@ use metadata::Metadata;
 pub(crate) use metadata::{
     NewKey, found_store, place_of_store, rekey, rekey_store, store_key, swap,
 };
-use paths::Paths;
 use push::Forwarder;
 use socket_view::SocketView;
 use surroundings::ServerSurroundings;
@@ -174,9 +173,8 @@ async fn run(
         log,
         paths: Arc::default(),
     });
-    let paths = core.paths.clone();
     let parts = Parts {
-        view: Arc::new(view(&core, &paths, config.ready_leases_required)),
+        view: Arc::new(view(&core, config.ready_leases_required)),
         core,
         tasks,
         worker_tasks: Tasks::new(),
@@ -185,13 +183,7 @@ async fn run(
         directory,
     };
     let ending = parts
-        .serve(
-            config,
-            (paths, &worker_metrics),
-            declared,
-            front,
-            &mut signals,
-        )
+        .serve(config, &worker_metrics, declared, front, &mut signals)
         .await;
     let closing = Closing::begin(config.drain_timeout);
     let exit = parts.end(&closing, &mut signals).await;
@@ -202,10 +194,10 @@ async fn run(
 }
 
 /// Returns the node as its HTTP server sees it.
-fn view(core: &Arc<Core>, paths: &Arc<Paths>, leases_required: bool) -> ServerView {
+fn view(core: &Arc<Core>, leases_required: bool) -> ServerView {
     let surroundings = ServerSurroundings {
-        forwarder: Forwarder::new(core.clone(), paths.clone()),
-        listener: Listener::new(core.clone(), paths.clone()),
+        forwarder: Forwarder::new(core.clone(), core.paths.clone()),
+        listener: Listener::new(core.clone(), core.paths.clone()),
         core: core.clone(),
         remote_metrics: remote_metrics::RemoteMetrics::default(),
         leases_required,
@@ -219,7 +211,7 @@ impl Parts {
     async fn serve(
         &self,
         config: &Config,
-        (paths, worker_metrics): (Arc<Paths>, &WorkerMetrics),
+        worker_metrics: &WorkerMetrics,
         declared: Directory,
         front: Front,
         signals: &mut Signals,
@@ -230,7 +222,7 @@ impl Parts {
             Worker::new(
                 core.clone(),
                 self.view.clone(),
-                paths.clone(),
+                core.paths.clone(),
                 worker_metrics,
             )
         });
@@ -245,8 +237,10 @@ impl Parts {
         let site = self.listen(config, answerer.clone(), front).await?;
         self.keep_leases();
         let stop = self.tasks.cancelled().clone();
-        self.tasks
-            .spawn("paths", paths.follow(core.registry().clone(), stop));
+        self.tasks.spawn(
+            "paths",
+            core.paths.clone().follow(core.registry().clone(), stop),
+        );
         let begun = async {
             self.ready(config).await?;
             levels::settle(core).await;

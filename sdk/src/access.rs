@@ -10,6 +10,11 @@ mod real_path;
 mod resource;
 
 pub use network::{AddressClass, allow_link_local_names, resolve_host};
-pub use protected::{FileAccess, ProtectedResources, check_path, check_variable};
+#[expect(
+    clippy::module_name_repetitions,
+    reason = "`File` would name something else"
+)]
+pub use protected::FileAccess;
+pub use protected::{ProtectedResources, check_path, check_variable};
 pub use real_path::real_path;
 pub use resource::{Resource, ResourceUse, embedded_resources};

@@ -41,6 +41,12 @@ impl Outputs {
         self.items.push((branch, message));
     }
 
+    /// Returns the size of all messages but the first: what a step has added by multiplying its input.
+    pub fn multiplied_bytes(&self) -> usize {
+        let added = self.items.iter().skip(1);
+        added.map(|(_, message)| message.size()).sum()
+    }
+
     /// Takes everything out, in order.
     pub fn drain(&mut self) -> impl Iterator<Item = (&'static str, Message)> + '_ {
         self.items.drain(..)

@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 
 use hermod_formats::Decoded;
-use hermod_sdk::{Message, Outlet, Outputs, Text, TransformError};
+use hermod_sdk::{Message, Metadata, Outlet, Outputs, Text, Transform, TransformError};
 
 use super::{
     Graph, SinkSet,
@@ -17,6 +17,9 @@ use crate::panics;
 
 /// Metadata of a message that goes on though a node has failed on it: the node. Why stands under the name of the branch, [`ERROR`].
 const ERROR_NODE: &str = "error_node";
+
+/// Most bytes that all steps together may multiply one message to (I9).
+const MULTIPLIED_BYTES_MAX: usize = 128 << 20;
 
 /// Looks on while messages go their way. Nodes and edges are named by their place in the document.
 pub(crate) trait Witness {
@@ -140,6 +143,15 @@ impl Graph {
                 return;
             }
         };
+        // I13: what the source could not read is a dead letter. Its replay goes through, unless it has no content.
+        if let Some(reason) = message.unreadable().map(ToString::to_string) {
+            let mut message = message;
+            if !message.payload.is_absent() {
+                message.metadata.remove(Metadata::UNREADABLE);
+            }
+            let how = (is_raw, FailureCause::Step);
+            return self.refuse((at, message, reason), how, only, out, witness);
+        }
         let decoder = self.decoder_at(at);
         let decoder =
             decoder.filter(|decoder| is_raw && (has_payload(&message) || decoder.takes_changes()));
@@ -290,6 +302,7 @@ impl Graph {
             out,
             witness,
             reached: false,
+            multiplied: 0,
         };
         match branch {
             None => walk.visit(at, message, &mut outputs),
@@ -322,6 +335,8 @@ struct Walk<'a, W> {
     witness: &'a mut W,
     /// Whether a sink was reached, or would have been had it been asked for, or a node failed.
     reached: bool,
+    /// Bytes that steps have added by multiplying the message.
+    multiplied: usize,
 }
 
 impl<W: Witness> Walk<'_, W> {
@@ -376,9 +391,29 @@ impl<W: Witness> Walk<'_, W> {
                 let facts = &mut self.out.facts;
                 lookup.apply(at, message, leads_misses_on, (outputs, facts))
             }
-            Action::Transform(transform) => transform.apply(message, outputs).map(|()| Came::Out),
+            Action::Transform(transform) => self.transform(&**transform, message, outputs),
             _ => Ok(Came::Out),
         }
+    }
+
+    /// Applies a step, within the limit on what all steps together make of one message (I9).
+    fn transform(
+        &mut self,
+        step: &dyn Transform,
+        message: Message,
+        outputs: &mut Outputs,
+    ) -> Result<Came, TransformError> {
+        if self.multiplied <= MULTIPLIED_BYTES_MAX {
+            step.apply(message, outputs)?;
+            self.multiplied += outputs.multiplied_bytes();
+        }
+        if self.multiplied > MULTIPLIED_BYTES_MAX {
+            let mib = MULTIPLIED_BYTES_MAX >> 20;
+            return Err(TransformError::new(format!(
+                "the steps multiply the message to more than {mib} MiB; send it in smaller messages"
+            )));
+        }
+        Ok(Came::Out)
     }
 
     /// Does with a message on which a node has failed what the graph says: along the branch `error`, on with a mark, or nowhere.

@@ -114,6 +114,20 @@ mod tests {
     }
 
     #[test]
+    fn i13_an_unreadable_message_is_a_dead_letter_that_can_be_replayed() {
+        let (graph, all) = (graph(&[sink("a")], &[edge("a")]), SinkSet::all(1));
+        let message = Message::new("m", "{}").with_unreadable("not UTF-8");
+        let (mut told, mut out) = (Told::default(), Evaluated::default());
+        assert_eq!(graph.pass(&message, all, &mut told), None);
+        graph.enter((message, true), all, &mut out, &mut told);
+        let letter = out.failures.pop().unwrap();
+        assert_eq!(letter.reason, "not UTF-8");
+        assert!(out.to.iter().all(Vec::is_empty));
+        graph.enter((letter.message, true), all, &mut out, &mut told);
+        assert_eq!(out.to[0].len(), 1);
+    }
+
+    #[test]
     fn where_more_is_to_do_there_is_no_short_way() {
         let message = Message::new("m", "{}");
         let mut told = Told::default();

@@ -45,7 +45,7 @@ struct Text {
 
 impl Text {
     fn add(&mut self, name: &str, value: &str) {
-        if name == "message" {
+        if name == "message" && self.message.is_empty() {
             value.clone_into(&mut self.message);
             return;
         }

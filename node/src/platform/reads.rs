@@ -10,7 +10,7 @@
 //! | 3 | schemas | 0.2.0 |
 //! | 4 | programs, branches for errors, tests of workflows, `rate_limit`, lanes of sinks, and every type of node beside `condition`, `filter` and `mapping` | 0.2.0 |
 //! | 5 | `keep` | 0.2.0 |
-//! | 6 | `allowed_domains` and `ignore_unverified_email` in the setting `oidc` | the release after `f3fb254` |
+//! | 6 | `allowed_domains` and `ignore_unverified_email` in the setting `oidc`; the buffer type `file_buffer` | the release after `f3fb254` |
 
 mod known;
 
@@ -33,6 +33,9 @@ const KEEPS: u32 = 5;
 
 /// From which level on a member knows the email restrictions of OpenID Connect.
 const OIDC_EMAIL_RULES: u32 = 6;
+
+/// From which level on a member knows `file_buffer` as a name of the buffer type `file`.
+const FILE_BUFFER_ALIAS: u32 = 6;
 
 /// The level of a member that does not say any.
 pub(super) const FIRST: u32 = 1;

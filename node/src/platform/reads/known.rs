@@ -6,11 +6,16 @@ use hermod_api::platform::{Direction, ProblemAt};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use super::{Behind, CONNECTORS, KEEPS, NODES, OIDC_EMAIL_RULES, Reads, SCHEMAS};
+use super::{
+    Behind, CONNECTORS, FILE_BUFFER_ALIAS, KEEPS, NODES, OIDC_EMAIL_RULES, Reads, SCHEMAS,
+};
 use crate::platform::catalog;
 
 /// The promises of the release with level 1.
 const FIRST: &str = include_str!("../../../../tests/released/8c10f7e/promises.json");
+
+/// Where a bundle names the type of its buffer.
+const BUFFER_TYPE: &str = "/workflow/buffer/type";
 
 /// Keys of conditions that level 1 does not know.
 const NEW_IN_CONDITIONS: &[&str] = &["decimal"];
@@ -131,6 +136,11 @@ impl Reads {
             let said = ["keep", "notes"].into_iter();
             let said = said.filter(|name| workflow.get(name).is_some_and(|value| !value.is_null()));
             found.extend(said.map(|name| problem(&least, &format!("/workflow/{name}"), name)));
+        }
+        let buffer = bundle.pointer(BUFFER_TYPE).and_then(Value::as_str);
+        let alias = buffer.filter(|kind| kind.trim().eq_ignore_ascii_case("file_buffer"));
+        if let Some((least, alias)) = self.short_of(FILE_BUFFER_ALIAS).zip(alias) {
+            found.push(problem(&least, BUFFER_TYPE, alias));
         }
         for (side, direction) in [("sources", Direction::Source), ("sinks", Direction::Sink)] {
             let parts = bundle.get(side).and_then(Value::as_array);

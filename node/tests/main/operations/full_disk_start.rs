@@ -47,7 +47,7 @@ fn restarts_and_recovers(arguments: &[&str], has_store: bool) {
         let await_reserve = || {
             wait_for("the reserve", || {
                 (!has_store || reserve.exists()).then_some(())
-            })
+            });
         };
         let node = Node::start(directory, arguments);
         post_until_accepted(node.address, "in", "before");

@@ -18,8 +18,8 @@ fn with_literal_secret(mut document: Value, schema: &Value) -> Option<Value> {
     for (key, value) in config.as_object_mut().unwrap() {
         match key.as_str() {
             "url" => {
-                let (scheme, _) = value.as_str().unwrap().split_once(':').unwrap();
-                *value = json!(format!("{scheme}://127.0.0.1:9"));
+                let (protocol, _) = value.as_str().unwrap().split_once(':').unwrap();
+                *value = json!(format!("{protocol}://127.0.0.1:9"));
             }
             "host" => *value = json!("127.0.0.1"),
             "addr" => *value = json!("127.0.0.1:9"),
@@ -31,17 +31,17 @@ fn with_literal_secret(mut document: Value, schema: &Value) -> Option<Value> {
         config["endpoint"] = json!("http://127.0.0.1:9");
     }
     if config.get("connection_string").is_some() || config.get("uri").is_some() {
-        let scheme = match document["type"].as_str().unwrap() {
+        let protocol = match document["type"].as_str().unwrap() {
             "mysql" | "mysql_cdc" => "mysql",
             "mongodb" => "mongodb",
             _ => "postgres",
         };
-        let key = if scheme == "mongodb" {
+        let key = if protocol == "mongodb" {
             "uri"
         } else {
             "connection_string"
         };
-        config[key] = json!(format!("{scheme}://u:p@127.0.0.1:9/shop"));
+        config[key] = json!(format!("{protocol}://u:p@127.0.0.1:9/shop"));
     } else if config.get("credentials_json").is_some() {
         config["credentials_json"] = json!("{}");
     } else if secrets.contains(&"/auth/token".to_owned()) {
