@@ -235,3 +235,17 @@ fn a_message_on_which_a_node_fails_takes_the_branch_error() {
         (vec![reason.clone(), reason], 0, 1)
     );
 }
+
+#[test]
+fn i9_chained_steps_do_not_multiply_a_message_without_bound() {
+    let foreach = |id, field| node(id, "foreach", json!({"field": field, "keep_rest": true}));
+    let nodes = [source(), foreach("x", "a"), foreach("y", "b"), sink("o")];
+    let edges = [edge("in", "x"), edge("x", "y"), edge("y", "o")];
+    let graph = compile(&nodes, &edges, &["o"]).unwrap();
+    // Each step stays below its own limit of 32 MiB; together they would make 200 MB.
+    let payload = json!({"a": vec![0; 20], "b": vec![0; 20], "text": "x".repeat(500_000)});
+    let out = evaluate(&graph, Message::new("m", payload), 1);
+    assert!(out.to[0].len() < 300, "{}", out.to[0].len());
+    assert_eq!(out.failures.len(), 1);
+    assert!(out.failures[0].reason.contains("multiply the message"));
+}
