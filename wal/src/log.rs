@@ -23,6 +23,7 @@ use crate::segment::{Active, Pin, Position, Spare, begin};
 use crate::shared::Shared;
 use crate::shared::ledger::{Ledger, Limits, Phase};
 use crate::shared::pool::Pool;
+use crate::shared::quota::{self, QuotaGroup, QuotaUsage};
 use crate::stats::{Bounds, State, Stats, StreamInfo};
 use crate::ticket::Ticket;
 use crate::waits::{Arrival, Room};
@@ -209,6 +210,19 @@ impl Log {
         Ok(())
     }
 
+    /// Puts streams under one quota. A batch that would exceed it is refused with [`AppendError::StreamFull`], unless it is a
+    /// reserved one. Not kept over a restart.
+    pub fn set_quota_group(&self, group: QuotaGroup) {
+        quota::set_group(self.shared(), group);
+    }
+
+    /// Returns the usage of the quota group that a stream belongs to, if it belongs to one.
+    pub fn quota_usage(&self, stream: StreamId) -> Option<QuotaUsage> {
+        let ledger = self.shared().ledger();
+        let group = ledger.stream(stream)?.quota_group.as_ref()?;
+        Some(ledger.usage(group))
+    }
+
     /// The latest appended value of a register.
     pub fn register(&self, name: &str) -> Option<Bytes> {
         self.0.shared.ledger().register(name)
@@ -232,7 +246,7 @@ impl Log {
         let accepted = accepted.inspect_err(|error| {
             if matches!(error, AppendError::StreamFull { .. }) {
                 // Disk space may have been freed since the default quota was computed.
-                crate::quota::refresh(shared);
+                quota::refresh(shared);
             }
         })?;
         if accepted.wake_writer {

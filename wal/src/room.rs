@@ -13,11 +13,11 @@ use std::time::{Duration, Instant};
 use crate::disk::{Access, is_no_room};
 use crate::format::name::Name;
 use crate::lock::lock;
-use crate::quota;
 use crate::room::reclaim::{Next, Reclaim};
 use crate::segment::Spare;
 use crate::shared::Shared;
 use crate::shared::ledger::Phase;
+use crate::shared::quota;
 use crate::signal::wake_all;
 
 /// Bytes filled at a time: with 256 KiB, written out and paced, the syncs of a neighbour are not held up for long.

@@ -5,6 +5,7 @@ mod indexes;
 pub(crate) mod ledger;
 pub(crate) mod pool;
 pub(crate) mod quarantine;
+pub(crate) mod quota;
 
 use std::collections::{BTreeMap, HashSet};
 use std::io;

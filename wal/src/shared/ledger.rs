@@ -12,10 +12,10 @@ use bytes::Bytes;
 
 use crate::format::holding::Holding;
 use crate::format::table::{Entry, Table};
-use crate::quota::{DefaultQuota, QuotaGroup};
 use crate::segment::index::Index;
 use crate::segment::{Active, Pin};
 use crate::seq::ByStream;
+use crate::shared::quota::{DefaultQuota, QuotaGroup};
 use crate::signal::Signal;
 use crate::{Seq, StreamId};
 

@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
-use crate::shared::Shared;
-use crate::shared::ledger::Ledger;
-use crate::{AppendError, Log, StreamId};
+use super::Shared;
+use super::ledger::Ledger;
+use crate::{AppendError, StreamId};
 
 /// Streams that share one quota.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -51,27 +51,16 @@ impl DefaultQuota {
     }
 }
 
-impl Log {
-    /// Puts streams under one quota. A batch that would exceed it is refused with [`AppendError::StreamFull`], unless it is a
-    /// reserved one. Not kept over a restart.
-    pub fn set_quota_group(&self, group: QuotaGroup) {
-        let shared = self.shared();
-        let default = default_quota(shared, capacity(shared));
-        let group = Arc::new(group);
-        let mut ledger = shared.ledger();
-        ledger.default_quota = Some(default);
-        for id in group.streams.iter().chain(&group.dependent_streams) {
-            if let Some(stream) = ledger.streams.get_mut(id) {
-                stream.quota_group = Some(Arc::clone(&group));
-            }
+/// Puts streams under one quota.
+pub(crate) fn set_group(shared: &Shared, group: QuotaGroup) {
+    let default = default_quota(shared, capacity(shared));
+    let group = Arc::new(group);
+    let mut ledger = shared.ledger();
+    ledger.default_quota = Some(default);
+    for id in group.streams.iter().chain(&group.dependent_streams) {
+        if let Some(stream) = ledger.streams.get_mut(id) {
+            stream.quota_group = Some(Arc::clone(&group));
         }
-    }
-
-    /// Returns the usage of the quota group that a stream belongs to, if it belongs to one.
-    pub fn quota_usage(&self, stream: StreamId) -> Option<QuotaUsage> {
-        let ledger = self.shared().ledger();
-        let group = ledger.stream(stream)?.quota_group.as_ref()?;
-        Some(ledger.usage(group))
     }
 }
 
@@ -81,7 +70,7 @@ impl Ledger {
         streams.map(|stream| stream.appended.bytes).sum()
     }
 
-    fn usage(&self, group: &QuotaGroup) -> QuotaUsage {
+    pub(crate) fn usage(&self, group: &QuotaGroup) -> QuotaUsage {
         let counted = self.bytes_of(&group.streams);
         let dependent = self.bytes_of(&group.dependent_streams);
         let limit_bytes = group.limit_bytes.unwrap_or_else(|| {
