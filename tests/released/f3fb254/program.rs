@@ -12,7 +12,7 @@ use std::{
 };
 
 use hermod::{
-    Batch, Buffer, ConnectorError, Connectors, Engine, Outcome, Running, Sink, Written,
+    Batch, Buffer, ConnectorError, Connectors, Engine, Outcome, PushError, Running, Sink, Written,
     async_trait,
     connectors::{LocalFilesConfig, WebhookSource},
     sdk::{
@@ -116,8 +116,15 @@ async fn push(running: &Running, body: &'static str) -> Result<(), Box<dyn Error
         query: "",
         headers: &http::HeaderMap::new(),
     };
-    assert_eq!(running.push(&request, body.into()).await?, 1);
-    Ok(())
+    // Until the sinks have been probed, a push at the level `delivered` is refused.
+    for _ in 0..6000 {
+        match running.push(&request, body.into()).await {
+            Ok(1) => return Ok(()),
+            Err(PushError::NotTaken(_)) => tokio::time::sleep(Duration::from_millis(10)).await,
+            other => return Err(format!("{other:?}").into()),
+        }
+    }
+    Err("the engine does not accept messages".into())
 }
 
 fn check_values() -> Result<(), Box<dyn Error>> {
