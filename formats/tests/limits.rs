@@ -10,10 +10,10 @@ use zip::{CompressionMethod, ZipWriter, write::SimpleFileOptions};
 /// Returns the payloads that the data decodes to, or why it does not.
 fn decode(settings: &Value, data: Vec<u8>) -> Result<Vec<Value>, String> {
     let decoder = decoder(settings.as_object().unwrap()).unwrap();
-    let mut decoded = Decoded::default();
-    let done = decoder.decode(&Message::new("m", data), &mut decoded);
+    let mut output = Decoded::default();
+    let done = decoder.decode(&Message::new("m", data), &mut output);
     done.map_err(|error| error.reason)?;
-    let parts = decoded.take().into_iter();
+    let parts = output.take().into_iter();
     Ok(parts
         .map(|mut part| part.message.payload.value().unwrap().clone())
         .collect())

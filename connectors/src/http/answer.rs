@@ -44,10 +44,10 @@ pub(crate) fn failure(status: StatusCode) -> Option<ErrorKind> {
         420 | 429 => Some(ErrorKind::Throttled),
         // A redirect is not followed: a body that is sent somewhere else than configured is a leak, and a
         // `POST` that becomes a `GET` is a loss. A person must look, as with credentials. The others speak of the
-        // address, not of what was sent to it.
-        300..=399 | 401..=405 | 407 | 410 | 414 | 421 | 426 => Some(ErrorKind::Auth),
-        // Gateways and frameworks report an expired token or session with these.
-        419 | 440 | 498 => Some(ErrorKind::Auth),
+        // address, not of what was sent to it. Gateways and frameworks report an expired token or session with 419, 440 and 498.
+        300..=399 | 401..=405 | 407 | 410 | 414 | 419 | 421 | 426 | 440 | 498 => {
+            Some(ErrorKind::Auth)
+        }
         408 | 423 | 425 | 449 | 460 | 499 | 500..=599 => Some(ErrorKind::Unavailable),
         400..=499 => Some(ErrorKind::Rejected),
         // Nothing else is an HTTP status; what was sent may or may not have been taken.

@@ -104,6 +104,7 @@ fn refused(bucket: &str, doing: &str, refusal: &Refusal) -> ConnectorError {
         (false, true) => format!("{status}, `{code}`"),
         (false, false) => format!("{status}, `{code}`: {}", message.trim_end_matches('.')),
     };
+    let answered = |kind| new(kind, format!("{doing}: {bucket} has answered {said}"));
     let (kind, mend) = match (&**code, *status) {
         ("RequestTimeTooSkewed", _) => {
             let message = format!(
@@ -138,19 +139,11 @@ fn refused(bucket: &str, doing: &str, refusal: &Refusal) -> ConnectorError {
             (ErrorKind::Auth, "give the account the right to do this")
         }
         ("SlowDown", _) | (_, StatusCode::TOO_MANY_REQUESTS) => {
-            return new(
-                ErrorKind::Throttled,
-                format!("{doing}: {bucket} has answered {said}"),
-            );
+            return answered(ErrorKind::Throttled);
         }
-        _ => {
-            return new(
-                ErrorKind::Unavailable,
-                format!("{doing}: {bucket} has answered {said}"),
-            );
-        }
+        _ => return answered(ErrorKind::Unavailable),
     };
-    new(kind, format!("{doing}: {bucket} has answered {said}")).with_mend(mend)
+    answered(kind).with_mend(mend)
 }
 
 #[cfg(test)]

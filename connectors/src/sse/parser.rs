@@ -24,6 +24,10 @@ pub(super) struct Event {
 }
 
 /// Finds events, wherever the stream is cut into pieces.
+#[expect(
+    clippy::struct_excessive_bools,
+    reason = "independent states of the line and the event"
+)]
 pub(super) struct Parser {
     bytes_max: usize,
     /// What is there of a line.

@@ -167,7 +167,8 @@ fn chunks(given: &[Option<Value>]) -> Resolved {
     let bytes = argument(given, 0).clone().try_bytes()?;
     let size = usize::try_from(argument(given, 1).clone().try_integer()?).ok();
     let size = size.filter(|size| *size > 0);
-    list(bytes.chunks(size.ok_or(r#""chunk_size" must be at least 1 byte"#)?))
+    let size = size.ok_or(r#""chunk_size" must be at least 1 byte"#)?;
+    Ok(list(bytes.chunks(size)))
 }
 
 fn split(given: &[Option<Value>]) -> Resolved {
@@ -176,17 +177,17 @@ fn split(given: &[Option<Value>]) -> Resolved {
         Some(limit) => usize::try_from(limit.clone().try_integer()?).unwrap_or(0),
         None => usize::MAX,
     };
-    match argument(given, 1) {
+    Ok(match argument(given, 1) {
         Value::Regex(regex) => list(regex.splitn(&text, limit)),
         pattern => list(text.splitn(limit, &*pattern.try_bytes_utf8_lossy()?)),
-    }
+    })
 }
 
 /// Collects a list, and stops as soon as it is longer than a run may make one.
-fn list(items: impl Iterator<Item = impl Into<Value>>) -> Resolved {
+fn list(items: impl Iterator<Item = impl Into<Value>>) -> Value {
     let items = items.take(meter::ELEMENTS_MAX + 1);
     // The meter rejects a list that was cut here, when it counts the function's answer.
-    Ok(Value::Array(items.map(Into::into).collect()))
+    Value::Array(items.map(Into::into).collect())
 }
 
 fn replace(given: &[Option<Value>]) -> Resolved {

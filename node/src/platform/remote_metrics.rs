@@ -16,6 +16,12 @@ use super::{
     question::{self, Work},
 };
 
+/// The metric families of `/readyz`.
+const READINESS_METRICS: [&str; 2] = [
+    "hermod_readiness_status",
+    "hermod_readiness_latency_seconds",
+];
+
 /// How long a scrape waits for the list of workers, and then for their answers.
 const DEADLINE: Duration = Duration::from_secs(2);
 
@@ -126,7 +132,7 @@ fn add_families<'a>(
             name = comment.split(' ').nth(1).unwrap_or_default();
         }
         // These describe the worker's own probes, and are only set when somebody asks those.
-        if label.is_some() && name.starts_with("hermod_readiness_") {
+        if label.is_some() && READINESS_METRICS.contains(&name) {
             continue;
         }
         let family = families.entry(name).or_default();

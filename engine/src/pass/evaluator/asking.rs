@@ -63,7 +63,7 @@ impl GraphEvaluator {
                 let message = (entry.message.clone(), is_raw);
                 let (graph, out) = (&version.graph, &mut self.out);
                 execute(attempt.as_ref(), || {
-                    graph.enter(message, only, out, &mut Unseen)
+                    graph.enter(message, only, out, &mut Unseen);
                 });
                 self.out.undo(filtered);
             }

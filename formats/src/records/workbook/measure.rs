@@ -256,7 +256,7 @@ impl OdsSheets {
                 self.position.1 = self.position.1.saturating_add(self.repeats.1);
             }
             "table:table-row" => {
-                self.position = (self.position.0.saturating_add(self.repeats.0), 0)
+                self.position = (self.position.0.saturating_add(self.repeats.0), 0);
             }
             "table:table" if self.cell.is_none() => {
                 *self = Self {
@@ -314,7 +314,7 @@ fn xls_extent(stream: &[u8], strings: &[u32]) -> (Extent, u64) {
             (END, _) if depth <= 1 => break,
             (END, _) => depth -= 1,
             (NUMBER_CELLS, Some(position)) => {
-                extent.add(position, (1, size.saturating_sub(6) / 6), 0)
+                extent.add(position, (1, size.saturating_sub(6) / 6), 0);
             }
             (SHARED_STRING_CELL, Some(position)) => {
                 let index = data.get(2..).and_then(<[u8]>::first_chunk);
