@@ -10,6 +10,7 @@ mod connection;
 mod connectors;
 pub(crate) mod cors;
 mod dead_letter;
+mod dependents;
 mod draft;
 mod endpoints;
 mod events;

@@ -9,6 +9,7 @@ pub use hermod_formats::records::{
     manner::{Compression, JsonLayout, LineEnd, Manner, Quote},
 };
 pub use sink::{FileAppender, FileFormat, FileSink, FileSinkConfig, FileSinkSettings};
+pub(crate) use source::files_to_vet;
 pub use source::{
     FilePlaces, FilePosition, FileSource, FileSourceConfig, LocalFiles, LocalFilesConfig,
     Oversized, ReadMode,

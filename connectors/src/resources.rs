@@ -1,4 +1,4 @@
-//! Finds the files, variables and servers that a source or sink would use, without any I/O (I10).
+//! Finds the files, variables and servers that a source or sink would use, without opening any of them (I10).
 //!
 //! Keys mean the same in every connector, so most are recognized by name. A test fails for a key that is not classified.
 
@@ -83,6 +83,14 @@ impl<'a> ResourceFinder<'a> {
         for (key, access) in files.into_iter().chain(database) {
             let path = self.text(key);
             self.add(key, path.map(|path| Resource::Path(path.into(), access)));
+        }
+        if let (Some(directory), Some(pattern)) = (self.text("/local_path"), self.text("/pattern"))
+        {
+            let files = crate::file::files_to_vet(directory.as_ref(), pattern).into_iter();
+            self.add(
+                "/pattern",
+                files.map(|path| Resource::Path(path, FileAccess::Read)),
+            );
         }
         for key in TLS_FILES {
             let path = self.text(key);

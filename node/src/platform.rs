@@ -174,7 +174,7 @@ async fn run(
         paths: Arc::default(),
     });
     let parts = Parts {
-        view: Arc::new(view(&core, config.ready_leases_required)),
+        view: Arc::new(view(&core, config)),
         core,
         tasks,
         worker_tasks: Tasks::new(),
@@ -194,13 +194,14 @@ async fn run(
 }
 
 /// Returns the node as its HTTP server sees it.
-fn view(core: &Arc<Core>, leases_required: bool) -> ServerView {
+fn view(core: &Arc<Core>, config: &Config) -> ServerView {
     let surroundings = ServerSurroundings {
         forwarder: Forwarder::new(core.clone(), core.paths.clone()),
         listener: Listener::new(core.clone(), core.paths.clone()),
         core: core.clone(),
         remote_metrics: remote_metrics::RemoteMetrics::default(),
-        leases_required,
+        leases_required: config.ready_leases_required,
+        data_dir: config.data_dir.clone(),
     };
     let (engine, log) = (core.engine.clone(), core.log.clone());
     ServerView::new(engine, log, Some(Box::new(surroundings)))

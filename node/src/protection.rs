@@ -9,13 +9,14 @@ use crate::{
     bundle,
     client::{KEY_VARIABLE, TOKEN_VARIABLE},
     config::{Config, DEFAULT_FILE, FILE_VARIABLE, database, key::KEYS},
+    data_dir::write_line,
 };
 
 /// Directories of the data directory. Workflows can keep files such as `log.ndjson` next to them.
-const DATA_DIRECTORIES: [&str; 2] = ["log", "store"];
+const DATA_DIRECTORIES: [&str; 3] = ["journals", "log", "store"];
 
 /// The other entries of the data directory, each with its sidecars and temporary files.
-const DATA_FILES: [&str; 19] = [
+const DATA_FILES: [&str; 21] = [
     "FORMAT",
     "LOCK",
     "NODE",
@@ -26,6 +27,7 @@ const DATA_FILES: [&str; 19] = [
     database::FILE,
     "db_config.previous.yaml",
     "hermod.db",
+    "history.damaged",
     "history.db",
     "journal.kept",
     "log.damaged",
@@ -33,9 +35,13 @@ const DATA_FILES: [&str; 19] = [
     "store.damaged",
     "store.export",
     "store.key",
+    SQLITE_STORES,
     "store.new-key",
     "worker.token",
 ];
+
+/// Lists every SQLite file that is, was or is about to be the metadata store, one absolute path per line.
+const SQLITE_STORES: &str = "store.locations";
 
 /// Variables with credentials that are not configuration keys: those of the CLI, of OpenTelemetry and of the Go Hermod.
 const OTHER_VARIABLES: [&str; 7] = [
@@ -73,12 +79,41 @@ pub(crate) fn install(config: &Config, config_file: Option<&Path>) {
     protected.install();
 }
 
+/// Protects a SQLite metadata store from now on, and after the node has moved to another database: the file stays behind.
+pub(crate) fn remember_sqlite_store(data_dir: &Path, store: &Path) {
+    let store = std::path::absolute(store).unwrap_or_else(|_| store.to_owned());
+    let mut stores = sqlite_stores(data_dir);
+    if stores.contains(&store) {
+        return;
+    }
+    ProtectedResources::extend_installed(|protected| protected.add_path_with_sidecars(&store));
+    stores.push(store);
+    let lines: Vec<_> = stores.iter().map(|path| path.to_string_lossy()).collect();
+    if let Err(error) = write_line(data_dir, SQLITE_STORES, &lines.join("\n")) {
+        tracing::warn!(%error, "cannot record the location of the SQLite store; it is protected only while it is in use");
+    }
+}
+
+fn sqlite_stores(data_dir: &Path) -> Vec<PathBuf> {
+    let text = std::fs::read_to_string(data_dir.join(SQLITE_STORES)).unwrap_or_default();
+    text.lines().map(PathBuf::from).collect()
+}
+
+fn is_data_directory(directory: &Path) -> bool {
+    let has = |name| directory.join(name).exists();
+    has("FORMAT") && (has("NODE") || has("LOCK"))
+}
+
 fn add_state(protected: &mut ProtectedResources, config: &Config) {
     for name in DATA_DIRECTORIES {
         protected.add_path(config.data_dir.join(name));
     }
     for name in DATA_FILES {
         protected.add_path_with_sidecars(config.data_dir.join(name));
+    }
+    protected.add_data_layout(is_data_directory, &DATA_DIRECTORIES, &DATA_FILES);
+    for store in sqlite_stores(&config.data_dir) {
+        protected.add_path_with_sidecars(store);
     }
     if config.db_type == "sqlite"
         && let Ok(options) = SqliteOptions::parse(&config.db_conn)

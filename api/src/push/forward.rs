@@ -105,8 +105,7 @@ pub(super) async fn ask<N: Node>(
 }
 
 fn not_known_yet(retry_after: Duration) -> Problem {
-    let detail =
-        "it is not known yet which node has the workflow; nothing of this request was kept";
+    let detail = "no node is known to run the workflow: it is starting, moving or has failed; nothing of this request was kept";
     Problem::new(Code::Unavailable, StatusCode::SERVICE_UNAVAILABLE, detail)
         .retry_after(Some(retry_after))
 }

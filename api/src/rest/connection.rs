@@ -11,8 +11,8 @@ use serde_json::{Map, Value, json};
 use super::{
     Shared,
     call::{Call, Reply, etag},
-    endpoints,
-    failure::{invalid, invalid_at, missing, stale},
+    dependents, endpoints,
+    failure::{conflict, invalid, invalid_at, missing, stale},
     found::found,
     resources,
     shape::Users,
@@ -194,6 +194,8 @@ pub(crate) async fn update(
     let document = call.members();
     same_id(&document, &id)?;
     let document = taken(&shared, &call, side, &id, document, Some(&before.document)).await?;
+    let key = Key::new(kind, id.as_str());
+    dependents::check_change(&shared, &call, &[(&key, &document)], None).await?;
     let list = format!("{}s", name_of(side));
     let change = json!({ &list: [&document] });
     let relocate = |pointer: &str| pointer.replacen(&format!("/{list}/0"), "", 1);
@@ -230,6 +232,11 @@ pub(crate) async fn delete(
         Direction::Source => call.audit("source.delete"),
         Direction::Sink => call.audit("sink.delete"),
     };
+    if dependents::is_audit_sink(&shared, &Key::new(kind_of(side), call.id())).await? {
+        return Err(conflict(
+            "the sink receives the audit log; change the setting `audit_sink` first",
+        ));
+    }
     let expect = call.expect();
     let gone = shared
         .registry

@@ -150,7 +150,8 @@ pub(crate) async fn finish(shared: Arc<Shared>, call: Call) -> Result<Reply, Pro
     let reply = match settings(&shared).await {
         Ok(Some(settings)) => match sign_in(&shared, &call, &settings).await {
             Ok((user, to)) => {
-                let (cookie, _) = session::open(&shared, &call, &user).await?;
+                let (cookie, _) =
+                    session::open(&shared, &call, (&user, hermod_storage::Expect::Present)).await?;
                 // Checked again: a member that runs an earlier release may have started the sign-in.
                 Reply::moved(&return_path::sanitize(&to)).header(SET_COOKIE, &cookie)
             }

@@ -3,7 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use hermod_storage::{
-    Key, Kind, Read,
+    Expect, Key, Kind, Read,
     registry::{self, AccessRole, Session, User},
 };
 use hyper::{StatusCode, header::SET_COOKIE};
@@ -67,7 +67,13 @@ pub(crate) async fn setup(shared: Arc<Shared>, call: Call) -> Result<Reply, Prob
         .make_first_administrator(&user, &audit)
         .await?;
     shared.attempts.succeeded(call.address, SETUP_NAME);
-    opened(&shared, &call, &given.username, StatusCode::CREATED).await
+    opened(
+        &shared,
+        &call,
+        (&given.username, Expect::Present),
+        StatusCode::CREATED,
+    )
+    .await
 }
 
 pub(crate) async fn login(shared: Arc<Shared>, call: Call) -> Result<Reply, Problem> {
@@ -81,6 +87,9 @@ pub(crate) async fn login(shared: Arc<Shared>, call: Call) -> Result<Reply, Prob
     } else {
         None
     };
+    let account = known
+        .as_ref()
+        .map_or(Expect::Present, |(version, _)| Expect::Version(*version));
     let known = known.map(|(_, user)| user);
     let enabled = known.as_ref().filter(|user| !user.disabled);
     let kept = enabled.map(|user| &user.password);
@@ -106,7 +115,7 @@ pub(crate) async fn login(shared: Arc<Shared>, call: Call) -> Result<Reply, Prob
         return Err(problem);
     }
     shared.attempts.succeeded(call.address, &name);
-    opened(&shared, &call, &name, StatusCode::OK).await
+    opened(&shared, &call, (&name, account), StatusCode::OK).await
 }
 
 /// Lifts a lockout that predates the account's current password, so that a reset takes effect at once on every node.
@@ -149,11 +158,11 @@ pub(super) fn attempt(shared: &Shared, call: &Call, name: &str) -> Result<(), Pr
     })
 }
 
-/// Opens a session; returns its cookie, and its token.
+/// Opens a session if the account is still as expected; returns its cookie, and its token.
 pub(super) async fn open(
     shared: &Shared,
     call: &Call,
-    user: &str,
+    (user, account): (&str, Expect),
 ) -> Result<(String, String), Problem> {
     let token = random().map_err(|_| {
         let detail = "the system has no random numbers";
@@ -172,10 +181,15 @@ pub(super) async fn open(
     };
     let mut audit = call.audit("user.login");
     audit.user = user.into();
-    shared
-        .registry
-        .open_session(user, &hash_of(&token), &session, &audit)
-        .await?;
+    let (registry, hash) = (&shared.registry, hash_of(&token));
+    match registry
+        .open_session_if((user, account), &hash, &session, &audit)
+        .await
+    {
+        // I10: the password was replaced while it was being checked.
+        Err(registry::Error::Conflict { .. }) => return Err(sign_in()),
+        opened => opened?,
+    };
     let cookie = cookie(
         &format!("{user}:{token}"),
         SESSION_MS / 1000,
@@ -188,10 +202,10 @@ pub(super) async fn open(
 async fn opened(
     shared: &Shared,
     call: &Call,
-    user: &str,
+    (user, account): (&str, Expect),
     status: StatusCode,
 ) -> Result<Reply, Problem> {
-    let (cookie, token) = open(shared, call, user).await?;
+    let (cookie, token) = open(shared, call, (user, account)).await?;
     let Some((_, known)) = shared.registry.user(user).await? else {
         return Err(sign_in());
     };

@@ -111,6 +111,24 @@ fn sealed_as_secret(
     }
 }
 
+/// Settings can have any name, but a misspelt restriction must not look saved.
+fn refuse_misspelt(name: &str) -> Result<(), Problem> {
+    let known = [
+        AccessPolicy::SETTING,
+        hermod_alerts::NOTIFICATION,
+        hermod_alerts::RULES,
+        hermod_storage::registry::AUDIT_SINK,
+        super::oidc::SETTING,
+    ];
+    match hermod_sdk::nearest(&name.to_ascii_lowercase(), known) {
+        Some(meant) if meant != name => Err(invalid_at(
+            "",
+            format!("the setting `{name}` would have no effect; did you mean `{meant}`?"),
+        )),
+        _ => Ok(()),
+    }
+}
+
 pub(crate) async fn save(shared: Arc<Shared>, call: Call) -> Result<Reply, Problem> {
     let given: SettingDraft = call.body()?;
     let name = call.name("name");
@@ -118,6 +136,9 @@ pub(crate) async fn save(shared: Arc<Shared>, call: Call) -> Result<Reply, Probl
         return Err(super::failure::missing("there is no such setting"));
     }
     let old = one(&shared, name).await?;
+    if old.is_none() {
+        refuse_misspelt(name)?;
+    }
     let kept = old.as_ref().and_then(|entity| entity.document.get("value"));
     let owner = Key::new(Kind::Setting, name);
     let asked = given.value.clone();

@@ -101,6 +101,7 @@ pub(crate) async fn import(shared: Arc<Shared>, mut call: Call) -> Result<Reply,
     if !problems.is_empty() {
         return Err(invalid(problems));
     }
+    check_replaced(&shared, &call, &parts, &id).await?;
     let _claim = super::endpoints::claim(&shared, &whole, str::to_owned).await?;
     if !schemas.is_empty() {
         is_read_by_all(&shared)?;
@@ -124,6 +125,23 @@ pub(crate) async fn import(shared: Arc<Shared>, mut call: Call) -> Result<Reply,
     call.names.insert("id".to_owned(), id);
     let reply = workflow::read(shared, call).await?;
     Ok(reply.made_now())
+}
+
+/// Checks what else depends on the sources and sinks that an import changes.
+async fn check_replaced(
+    shared: &Shared,
+    call: &Call,
+    parts: &[Part],
+    workflow: &str,
+) -> Result<(), Problem> {
+    let mut changed = Vec::new();
+    for part in parts {
+        let stored = shared.registry.find(part.key.kind, &part.key.id).await?;
+        if stored.is_some_and(|stored| stored.document != part.document) {
+            changed.push((&part.key, &part.document));
+        }
+    }
+    super::dependents::check_change(shared, call, &changed, Some(workflow)).await
 }
 
 fn documents(parts: &[Part], side: Direction) -> Vec<&Map<String, Value>> {

@@ -46,6 +46,7 @@ mod text;
 mod window;
 
 pub use local_files::{LocalFiles, LocalFilesConfig};
+pub(crate) use pattern::files_to_vet;
 pub use places::FilePlaces;
 pub use position::FilePosition;
 

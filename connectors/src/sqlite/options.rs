@@ -117,6 +117,14 @@ impl ConnectorConfig for SqliteOptions {
         if self.path.as_os_str().is_empty() {
             problems.add("/path", "names no file");
         }
+        if self
+            .path
+            .as_os_str()
+            .as_encoded_bytes()
+            .starts_with(b"file:")
+        {
+            problems.add("/path", "SQLite URIs are not supported; use a plain path");
+        }
     }
 
     fn example() -> Value {

@@ -73,6 +73,7 @@ pub(super) fn sources(
         let Some(mut common) = common else { continue };
         if let Some(entry) = entry {
             without_empty_secrets(&mut common.config, &entry.schema());
+            warn_of_embedded_references(&common.config, &section.at("config"), report);
         }
         let config = Value::Object(common.config);
         let opener =
@@ -155,6 +156,7 @@ pub(super) fn sinks(
         let factory = entry.and_then(|entry| {
             let complete = moved(&mut common.config, entry, &section, report);
             without_empty_secrets(&mut common.config, &entry.schema());
+            warn_of_embedded_references(&common.config, &section.at("config"), report);
             let config = Value::Object(common.config);
             let factory = configured(entry.configure(&config), section.pointer(), report);
             factory.filter(|_| complete)
@@ -216,6 +218,26 @@ fn without_state(section: &mut Section<'_>, report: &mut Report) {
     if section.value("state").is_some_and(|state| !is_empty(state)) {
         let message = "`state` is dropped: a source that is pushed to has no position";
         report.warn(section.at("state"), message);
+    }
+}
+
+/// Warns of text such as `Bearer ${env:TOKEN}`, which is sent as it is. The text is not quoted: it may be a secret (I10).
+fn warn_of_embedded_references(config: &Map<String, Value>, pointer: &str, report: &mut Report) {
+    for (key, value) in config {
+        let pointer = format!("{pointer}/{}", escape(key));
+        match value {
+            Value::Object(nested) => warn_of_embedded_references(nested, &pointer, report),
+            // Headers may be given as `NAME:VALUE,…`, where a whole value can be a reference.
+            Value::String(_) if matches!(key.as_str(), "headers" | "parameters") => {}
+            Value::String(text)
+                if (text.contains("${env:") || text.contains("${file:"))
+                    && hermod_sdk::Secret::new(text).literal().is_some() =>
+            {
+                let message = "a reference is resolved only if it is the whole value of a secret; this text is used as it is";
+                report.warn(pointer, message);
+            }
+            _ => {}
+        }
     }
 }
 

@@ -372,7 +372,7 @@ fn group(random: &mut StdRng) -> Json {
 fn amount(random: &mut StdRng) -> Json {
     let numbers = [
         "1.10",
-        "1e3",
+        "1e+3",
         "18446744073709551615",
         "-0.5",
         "7",

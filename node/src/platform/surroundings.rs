@@ -1,6 +1,6 @@
 //! What is around this node, as its HTTP server sees it: other nodes, the metadata store, leases.
 
-use std::{collections::BTreeSet, sync::Arc, time::Duration};
+use std::{collections::BTreeSet, path::PathBuf, sync::Arc, time::Duration};
 
 use async_trait::async_trait;
 use hermod_api::{Forward, Forwarded, Heard, LeaseState, Listen, StoreState, Whereabouts, Workers};
@@ -13,7 +13,7 @@ use hermod_storage::{
 use super::{
     core::Core, listening::Listener, peers, push::Forwarder, remote_metrics::RemoteMetrics,
 };
-use crate::node::Surroundings;
+use crate::{control::PendingRecovery, node::Surroundings};
 
 /// How long `/readyz` waits for the store to list the leases.
 const LEASE_CHECK_TIMEOUT: Duration = Duration::from_secs(1);
@@ -25,6 +25,7 @@ pub(super) struct ServerSurroundings {
     pub(super) listener: Listener,
     pub(super) remote_metrics: RemoteMetrics,
     pub(super) leases_required: bool,
+    pub(super) data_dir: PathBuf,
 }
 
 #[async_trait]
@@ -51,7 +52,12 @@ impl Surroundings for ServerSurroundings {
     }
 
     fn store_state(&self) -> StoreState {
-        let health = self.core.store().health();
+        let mut health = self.core.store().health();
+        // Until the reset is applied, the old password still works and the new one does not.
+        if health.writable && PendingRecovery::exists(&self.data_dir) {
+            health.writable = false;
+            health.reason = Some("an administrator's password reset is being applied".to_owned());
+        }
         StoreState {
             writable: health.writable,
             role: match health.role {

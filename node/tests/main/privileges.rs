@@ -1,5 +1,6 @@
 //! The threat model of `docs/security.md`: no role gains a higher role's rights, or the node's keys, through a workflow (I10).
 
+mod dependents;
 mod endpoints;
 mod own_files;
 mod policy;

@@ -28,6 +28,29 @@ pub enum FileAccess {
 pub struct ProtectedResources {
     paths: Vec<ProtectedPath>,
     variables: BTreeSet<String>,
+    layout: Option<DataLayout>,
+}
+
+/// The names that a node uses in its data directory.
+#[derive(Clone, Copy, Debug)]
+struct DataLayout {
+    is_data_directory: fn(&Path) -> bool,
+    directories: &'static [&'static str],
+    files: &'static [&'static str],
+}
+
+impl DataLayout {
+    fn contains(&self, path: &Path) -> bool {
+        let name = path.file_name().unwrap_or_default();
+        let is_own = self.directories.iter().any(|own| name == *own)
+            || (self.files.iter()).any(|own| name == *own || is_sidecar(name, own.as_ref()));
+        is_own && path.parent().is_some_and(self.is_data_directory)
+    }
+}
+
+fn is_sidecar(name: &OsStr, own: &OsStr) -> bool {
+    let suffix = name.as_encoded_bytes().strip_prefix(own.as_encoded_bytes());
+    matches!(suffix, Some([b'.' | b'-', ..]))
 }
 
 #[derive(Clone, Debug)]
@@ -69,6 +92,21 @@ impl ProtectedResources {
         self.add(directory.into(), PathScope::Extensions(extensions));
     }
 
+    /// Protects these directories, and these files with their sidecars, in every directory that is recognized as a data directory:
+    /// that of another node on this machine, or a backup.
+    pub fn add_data_layout(
+        &mut self,
+        is_data_directory: fn(&Path) -> bool,
+        directories: &'static [&str],
+        files: &'static [&str],
+    ) {
+        self.layout = Some(DataLayout {
+            is_data_directory,
+            directories,
+            files,
+        });
+    }
+
     /// Protects an environment variable.
     pub fn add_variable(&mut self, name: impl Into<String>) {
         self.variables.insert(name.into());
@@ -88,6 +126,14 @@ impl ProtectedResources {
         *INSTALLED.write().unwrap_or_else(PoisonError::into_inner) = Some(self);
     }
 
+    /// Adds to the protection that is installed, if there is one.
+    pub fn extend_installed(add: impl FnOnce(&mut Self)) {
+        let mut installed = INSTALLED.write().unwrap_or_else(PoisonError::into_inner);
+        if let Some(installed) = installed.as_mut() {
+            add(installed);
+        }
+    }
+
     fn add(&mut self, path: PathBuf, scope: PathScope) {
         self.paths.push(ProtectedPath { path, scope });
     }
@@ -98,6 +144,10 @@ impl ProtectedResources {
             // A shell passes `<(command)` and standard input as such a pipe.
             let target = fs::read_link(&path).unwrap_or_default();
             return !target.to_string_lossy().starts_with("pipe:");
+        }
+        let in_layout = |layout: DataLayout| path.ancestors().any(|part| layout.contains(part));
+        if self.layout.is_some_and(in_layout) {
+            return true;
         }
         // Comparing inodes finds hard links and bind mounts as well.
         let inodes: Vec<Inode> = path.ancestors().filter_map(inode).collect();
@@ -146,8 +196,7 @@ impl ProtectedPath {
         let (Some(name), Some(own)) = (path.file_name(), self.path.file_name()) else {
             return false;
         };
-        let suffix = name.as_encoded_bytes().strip_prefix(own.as_encoded_bytes());
-        matches!(suffix, Some([b'.' | b'-', ..])) && self.is_sibling(path)
+        is_sidecar(name, own) && self.is_sibling(path)
     }
 
     fn is_sibling(&self, path: &Path) -> bool {

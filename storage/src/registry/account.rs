@@ -227,6 +227,7 @@ impl Registry {
             }
             done => done,
         }?;
+        self.revoke_late_sessions(username, "").await?;
         Ok(outcome)
     }
 
@@ -252,7 +253,11 @@ impl Registry {
                 .without_sessions(transaction, &user.username, keep)
                 .await?;
         }
-        self.commit_user(&user.username, transaction).await
+        let revision = self.commit_user(&user.username, transaction).await?;
+        if let Some(keep) = keep {
+            self.revoke_late_sessions(&user.username, keep).await?;
+        }
+        Ok(revision)
     }
 
     /// Removes a person with their sessions, tokens, drafts and favourites. The last administrator stays.
@@ -278,7 +283,9 @@ impl Registry {
         for draft in self.drafts_of(username, Read::Latest).await? {
             transaction = transaction.delete(draft.key, Expect::Any);
         }
-        self.commit_user(username, transaction).await
+        let revision = self.commit_user(username, transaction).await?;
+        self.revoke_late_sessions(username, "").await?;
+        Ok(revision)
     }
 
     /// Refuses that nobody administers the platform, also when two remove each other at once.

@@ -114,6 +114,21 @@ impl Registry {
         opened: &Session,
         audit: &Audit,
     ) -> Result<Revision, Error> {
+        self.open_session_if((user, Expect::Any), hash, opened, audit)
+            .await
+    }
+
+    /// Opens a session if the account is still the version whose password was checked.
+    ///
+    /// # Errors
+    /// [`Error::Conflict`] if the account has changed since.
+    pub async fn open_session_if(
+        &self,
+        (user, account): (&str, Expect),
+        hash: &str,
+        opened: &Session,
+        audit: &Audit,
+    ) -> Result<Revision, Error> {
         let mut sessions: Vec<(Object, Session)> = Vec::new();
         for object in self.sessions_of(user).await? {
             let read = decode(&object)?;
@@ -122,6 +137,9 @@ impl Registry {
         sessions.sort_by_key(|(_, session)| std::cmp::Reverse(session.seen_ms));
         let mut transaction =
             Transaction::new().put(session(user, hash), Expect::Absent, encode(opened));
+        if account != Expect::Any {
+            transaction = transaction.check(Key::new(Kind::User, user), account);
+        }
         // I9: sessions of a person are bounded.
         for (object, _) in sessions.into_iter().skip(SESSIONS_MAX - 1) {
             transaction = transaction.delete(object.key, Expect::Any);
@@ -134,6 +152,17 @@ impl Registry {
             }
             done => done,
         }
+    }
+
+    /// Revokes the sessions that were opened while a change of the account was on its way. Later logins see the change.
+    pub(super) async fn revoke_late_sessions(&self, user: &str, keep: &str) -> Result<(), Error> {
+        let kept = session(user, keep);
+        let sessions = self.sessions_of(user).await?;
+        if sessions.iter().any(|object| object.key != kept) {
+            let transaction = self.without_sessions(Transaction::new(), user, keep);
+            self.commit(transaction.await?).await?;
+        }
+        Ok(())
     }
 
     /// Returns all sessions, each with its person and the hash of its token.

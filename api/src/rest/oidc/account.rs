@@ -49,13 +49,27 @@ pub(super) async fn resolve(
     let Some((version, user)) = existing else {
         return create(shared, claims, name, role?, audit).await;
     };
-    let role = role.map_err(|error| error.of_account(&user.username))?;
+    let role = match role {
+        Ok(role) => role,
+        Err(error) => {
+            let error = error.of_account(&user.username);
+            if groups.is_complete && groups.highest.or(settings.default_role).is_none() {
+                // The user has left every group: neither a session nor a later token without groups may keep the role.
+                let demoted = User {
+                    role: AccessRole::Viewer,
+                    ..user
+                };
+                change_role(shared, demoted, (version, Some("")), audit).await?;
+            }
+            return Err(error);
+        }
+    };
     let name = user.username.clone();
     if !groups.is_complete && !settings.roles.is_empty() {
         tracing::warn!(user = name, %role, "the identity provider sent no complete list of groups; the user keeps their role");
     }
     if user.role != role {
-        change_role(shared, User { role, ..user }, version, audit).await?;
+        change_role(shared, User { role, ..user }, (version, None), audit).await?;
     }
     Ok(name)
 }
@@ -125,14 +139,14 @@ async fn create(
 async fn change_role(
     shared: &Shared,
     user: User,
-    version: Revision,
+    (version, kept_session): (Revision, Option<&str>),
     mut audit: Audit,
 ) -> Result<(), SignInError> {
     audit.user = user.username.as_str().into();
     let audit = audit.with("role", user.role.as_str());
     match shared
         .registry
-        .save_user(&user, version, None, &audit)
+        .save_user(&user, version, kept_session, &audit)
         .await
     {
         Ok(_) => Ok(()),

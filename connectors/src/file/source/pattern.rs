@@ -19,6 +19,29 @@ const BESIDE_BEGINS: [&str; 2] = ["~$", "#"];
 #[derive(Clone, Debug)]
 pub(super) struct Pattern(Vec<char>);
 
+/// Ordinary files of one directory that are vetted. They are where their directory is, so only a few names can matter.
+const VETTED_FILES_MAX: usize = 1_000;
+
+/// Lists the files that a pattern matches now, for the check of privileges: all symbolic links, and some ordinary files.
+pub(crate) fn files_to_vet(directory: &std::path::Path, pattern: &str) -> Vec<std::path::PathBuf> {
+    let pattern = Pattern::new(pattern);
+    let entries = std::fs::read_dir(directory).into_iter().flatten().flatten();
+    let mut ordinary = 0;
+    let vetted = entries.filter(|entry| {
+        if !entry
+            .file_name()
+            .to_str()
+            .is_some_and(|name| pattern.means(name))
+        {
+            return false;
+        }
+        let is_link = entry.file_type().is_ok_and(|kind| kind.is_symlink());
+        ordinary += usize::from(!is_link);
+        is_link || ordinary <= VETTED_FILES_MAX
+    });
+    vetted.map(|entry| entry.path()).collect()
+}
+
 impl Pattern {
     pub(super) fn new(text: &str) -> Self {
         Self(letters(text))

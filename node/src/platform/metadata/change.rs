@@ -114,6 +114,11 @@ impl DatabaseSettings {
         let target = self.resolve(wanted)?;
         let effect = self.effect(metadata, &target, true).await?;
         let directory = &self.config.data_dir;
+        if target.db_type == "sqlite"
+            && let Ok(options) = sqlite_options(&target, true)
+        {
+            crate::protection::remember_sqlite_store(directory, &options.path);
+        }
         // In this order, a crash in between never leaves `db_config.yaml` naming an empty store without its source.
         let written = if effect == DatabaseEffect::Copy {
             write_line(directory, database::PREVIOUS_FILE, &file_text(&self.config))

@@ -30,6 +30,7 @@ pub(super) async fn open(config: &Config, directory: &Path) -> Result<Sqlite, Fa
     let known = std::fs::read_to_string(directory.join(STORE_FILE)).ok();
     let mut options = options(config, directory)?;
     options.create = known.is_none();
+    crate::protection::remember_sqlite_store(directory, &options.path);
     match Sqlite::open(options).await {
         Err(SqliteError::Missing { path }) => {
             let message = format!(

@@ -25,7 +25,15 @@ fn i10_everything_that_a_node_creates_in_its_data_directory_is_protected() {
             .iter()
             .map(|name| format!("data/{name}"))
             .collect();
-        names.extend(["hermod.toml", "workflows/x.yaml", "/proc/self/environ"].map(str::to_owned));
+        names.extend(
+            [
+                "data/journals/x",
+                "hermod.toml",
+                "workflows/x.yaml",
+                "/proc/self/environ",
+            ]
+            .map(str::to_owned),
+        );
         for name in names {
             let sink = json!({"type": "file", "config": {"filename": name}});
             let answer = site.post(site.admin(), "/api/sinks", &sink);
@@ -71,7 +79,7 @@ fn i10_a_sqlite_query_cannot_open_the_metadata_store() {
     let site = Installation::start(&["--db-type=sqlite"]);
     fs::write(site.directory.path().join("data/own.db"), "").unwrap();
     let query = "SELECT 1 AS id; attach/**/'data/hermod.db' AS store; SELECT 1";
-    let source = json!({"type": "sql_query", "config": {"path": "data/own.db", "query": query, "table": "t", "incremental_column": "id"}});
+    let source = json!({"type": "sql_query", "config": {"path": "data/own.db", "query": query, "table": "t", "incremental_column": "id", "key": ["id"]}});
     let sink = json!({"type": "sqlite", "config": {"path": "file:data/hermod.db", "table": "t"}});
     for (route, document, reason) in [
         ("/api/sources/test", source, "must not contain an ATTACH"),
@@ -101,4 +109,44 @@ fn i10_a_variable_behind_a_setting_of_the_node_is_not_resolved_for_a_workflow() 
             .contains("reserved for the Hermod node")
             .then_some(())
     });
+}
+
+#[test]
+fn i10_patterns_other_nodes_and_former_stores_are_no_way_around() {
+    let mut site = Installation::start(&["--db-type=sqlite", "--db-conn=old.db"]);
+    let data = site.directory.path().join("data");
+    let moved = json!({"type": "sqlite", "conn": "new.db"});
+    let moved = site.platform.call("PUT", "/api/config/database", &moved);
+    assert_eq!(moved.status, 200, "{}", text(&moved.body));
+    fs::create_dir(data.join("other")).unwrap();
+    for name in ["FORMAT", "NODE", "store.key"] {
+        fs::write(data.join("other").join(name), "1").unwrap();
+    }
+    symlink("/etc/passwd", data.join("link.csv")).unwrap();
+    let refuses = |site: &Installation, config: serde_json::Value, reason| {
+        let source = json!({"type": "file", "config": config});
+        assert_refused(
+            &site.post(&site.editor, "/api/sources", &source),
+            reason,
+            &source,
+        );
+    };
+    refuses(
+        &site,
+        json!({"local_path": "data", "pattern": "*.key"}),
+        "off limits",
+    );
+    refuses(
+        &site,
+        json!({"local_path": "data", "pattern": "*.csv"}),
+        "access policy",
+    );
+    refuses(
+        &site,
+        json!({"local_path": "data/other/store.key"}),
+        "off limits",
+    );
+    refuses(&site, json!({"local_path": "data/new.db"}), "off limits");
+    site.platform.restart(site.directory.path());
+    refuses(&site, json!({"local_path": "data/old.db"}), "off limits");
 }

@@ -1,0 +1,121 @@
+//! Keeps a change of a source or sink from breaking what depends on it: workflows, and the copy of the audit log.
+
+use std::collections::BTreeSet;
+
+use hermod_storage::{
+    Key, Kind,
+    registry::{AUDIT_SINK, AccessRole, members_of},
+};
+use serde_json::{Map, Value};
+
+use super::{
+    Shared,
+    call::Call,
+    connection::errors,
+    failure::{forbidden, invalid},
+};
+use crate::{platform::ProblemAt, problem::Problem};
+
+/// A source or sink as it is to be saved.
+pub(super) type ChangedPart<'a> = (&'a Key, &'a Map<String, Value>);
+
+/// Returns whether the audit log is copied to a sink, directly or through a group.
+pub(super) async fn is_audit_sink(shared: &Shared, key: &Key) -> Result<bool, Problem> {
+    let setting = shared.registry.find(Kind::Setting, AUDIT_SINK).await?;
+    let id = setting.as_ref().and_then(|setting| setting.text("value"));
+    let Some(id) = id.filter(|_| key.kind == Kind::Sink) else {
+        return Ok(false);
+    };
+    let sink = shared.registry.find(Kind::Sink, id).await?;
+    Ok(id == &*key.id || sink.is_some_and(|sink| members_of(&sink.document).contains(key)))
+}
+
+/// Refuses changes that would make a valid workflow invalid, or that only an administrator may make.
+///
+/// `except` is a workflow that is saved with them, and has been validated already.
+pub(super) async fn check_change(
+    shared: &Shared,
+    call: &Call,
+    parts: &[ChangedPart<'_>],
+    except: Option<&str>,
+) -> Result<(), Problem> {
+    let mut workflows = BTreeSet::new();
+    for (key, _) in parts {
+        // I10: whoever can redirect this sink can read and suppress the audit log.
+        if call.caller()?.role < AccessRole::Administrator && is_audit_sink(shared, key).await? {
+            return Err(forbidden(format!(
+                "sink `{}` receives the audit log, so only an administrator can change it",
+                key.id
+            )));
+        }
+        workflows.extend(shared.registry.users_of(key).await?);
+    }
+    for id in workflows.iter().filter(|id| Some(id.as_str()) != except) {
+        let problems = new_errors(shared, id, parts).await?;
+        if !problems.is_empty() {
+            return Err(invalid(problems));
+        }
+        // Validation does not yield, and a sink may serve thousands of workflows.
+        tokio::task::yield_now().await;
+    }
+    Ok(())
+}
+
+/// Lists the errors that a workflow would have with the changed parts, and does not have now.
+async fn new_errors(
+    shared: &Shared,
+    workflow: &str,
+    parts: &[ChangedPart<'_>],
+) -> Result<Vec<ProblemAt>, Problem> {
+    let Some(entity) = shared.registry.find(Kind::Workflow, workflow).await? else {
+        return Ok(Vec::new());
+    };
+    let before = shared.registry.bundle_of(&entity.document).await?;
+    let mut after = before.clone();
+    for (key, document) in parts {
+        replace(&mut after, key, document, false);
+    }
+    // A group may name members that the workflow did not use so far.
+    let sinks = after["sinks"].as_array().into_iter().flatten();
+    let members: BTreeSet<Key> = sinks
+        .filter_map(Value::as_object)
+        .flat_map(members_of)
+        .collect();
+    for member in members {
+        if let Some((_, document)) = parts.iter().find(|(key, _)| **key == member) {
+            replace(&mut after, &member, document, true);
+        } else if let Some(stored) = shared.registry.find(Kind::Sink, &member.id).await? {
+            replace(&mut after, &member, &stored.document, true);
+        }
+    }
+    let mut problems = errors(shared.platform.validate(&after));
+    if !problems.is_empty() {
+        let known = errors(shared.platform.validate(&before));
+        problems.retain(|problem| known.iter().all(|known| known.message != problem.message));
+    }
+    let describe = |problem: ProblemAt| ProblemAt {
+        pointer: String::new(),
+        message: format!(
+            "this would break workflow `{workflow}`: {}",
+            problem.message
+        ),
+        warning: false,
+    };
+    Ok(problems.into_iter().map(describe).collect())
+}
+
+fn replace(bundle: &mut Value, key: &Key, document: &Map<String, Value>, may_add: bool) {
+    let list = if key.kind == Kind::Source {
+        "sources"
+    } else {
+        "sinks"
+    };
+    let Some(parts) = bundle[list].as_array_mut() else {
+        return;
+    };
+    match parts.iter_mut().find(|part| part["id"] == *key.id) {
+        Some(part) => *part = document.clone().into(),
+        None if may_add => parts.push(document.clone().into()),
+        None => {}
+    }
+}
