@@ -312,7 +312,7 @@ impl Code {
                 "check that the path is a directory that this user may write, on a file system with room"
             }
             Self::PortInUse => {
-                "stop the other process, or choose another port with `--port` (0 takes a free one)"
+                "stop the other process, or choose another port with `--port` or `--grpc-port` (0 takes a free one)"
             }
             Self::AddressUnusable => {
                 "`--listen` takes an address of this machine; ports below 1024 need a privilege"

@@ -20,9 +20,10 @@ use hermod_sdk::{Position, Record};
 use tokio::sync::{mpsc, watch};
 
 use crate::{
-    buffer::{ChunkLimit, Found, Hole},
+    buffer::{ChunkLimit, Entry, Found, Hole},
     compute::SLICE as TURN,
     document::OnSlowSink,
+    graph::SinkSet,
     status::Board,
     stop::Stop,
 };
@@ -102,8 +103,7 @@ impl Pass {
                         let rest = entries.split_off(self.evaluator.together(&entries));
                         let next = entries.last().map_or(next, |last| last.seq + 1);
                         let only = self.lanes.claim(next);
-                        let chunk = self.evaluator.evaluate(entries, only).await?;
-                        self.hand_on(chunk.into_work(), only).await;
+                        self.evaluate(entries, only).await?;
                         entries = rest;
                     }
                 }
@@ -116,7 +116,20 @@ impl Pass {
         }
     }
 
-    async fn hand_on(&mut self, work: Vec<Work>, only: crate::graph::SinkSet) {
+    /// Evaluates claimed entries and hands them on, in several parts where the steps make much of them.
+    async fn evaluate(&mut self, mut entries: Vec<Entry>, mut only: SinkSet) -> Result<(), Stop> {
+        while !entries.is_empty() {
+            let mut chunk = self.evaluator.evaluate(entries, only).await?;
+            entries = std::mem::take(&mut chunk.rest);
+            // A sink that leaves reads the rest by itself.
+            only = only.without(self.hand_on(chunk.into_work(), only).await);
+        }
+        Ok(())
+    }
+
+    /// Returns the sinks that have left the pass over it.
+    async fn hand_on(&mut self, work: Vec<Work>, only: SinkSet) -> SinkSet {
+        let mut left = SinkSet::default();
         for (sink, work) in work.into_iter().enumerate() {
             let Some((queue, on_slow)) = self.queues.get(sink) else {
                 continue;
@@ -131,10 +144,12 @@ impl Pass {
                     if let Some(work) = offer(queue, work, only.is_only(sink)).await {
                         self.board.lag(sink, true);
                         self.lanes.leave(sink, work);
+                        left.insert(sink);
                     }
                 }
             }
         }
+        left
     }
 }
 

@@ -5,6 +5,7 @@
 
 use std::{
     collections::HashMap,
+    ops::Range,
     sync::{
         Mutex, MutexGuard, PoisonError,
         atomic::{AtomicU64, Ordering::Relaxed},
@@ -153,6 +154,18 @@ impl Counting {
             } else {
                 end
             });
+        }
+    }
+
+    /// Gives up the claim on the last messages, which were not evaluated after all.
+    pub(crate) fn release(&self, tally: &Tally, rest: Range<u64>) {
+        for (node, ours) in tally.nodes.iter().zip(&self.ours) {
+            if *ours < rest.end {
+                let claimed = rest.start.max(*ours);
+                // If another evaluator has claimed more since, they stay uncounted.
+                let released = (node.claimed).compare_exchange(rest.end, claimed, Relaxed, Relaxed);
+                released.ok();
+            }
         }
     }
 

@@ -1,6 +1,7 @@
 //! Faults stay local (I13): panics, crashes, quotas, rejected messages and refused credentials.
 
 mod crashes;
+mod growth;
 mod quotas;
 
 use std::sync::{

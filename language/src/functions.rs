@@ -5,6 +5,7 @@
 
 mod checks;
 mod ours;
+mod yaml;
 
 use std::{fmt, sync::LazyLock};
 

@@ -21,7 +21,7 @@ pub(crate) const BYTES_MAX: usize = 128 << 20;
 /// How deep a value may nest.
 pub(crate) const DEPTH_MAX: usize = 128;
 /// Bytes that an element takes beside what it holds.
-const ELEMENT_BYTES: usize = 64;
+pub(crate) const ELEMENT_BYTES: usize = 64;
 /// Elements of a list that a run can make.
 pub(crate) const ELEMENTS_MAX: usize = BYTES_MAX / ELEMENT_BYTES;
 /// Steps between two looks at the clock.

@@ -425,3 +425,15 @@ fn i9_splitting_stops_at_the_memory_limit() {
         assert!(error.contains("more than 128 MiB"), "{error}");
     }
 }
+
+#[test]
+fn i9_yaml_aliases_stop_at_the_memory_limit() {
+    let program = ". = parse_yaml!(.y)";
+    let small = r#"{"y":"a: &a [1, x]\nb: *a\n3: null"}"#;
+    let parsed: serde_json::Value = serde_json::from_str(&change(program, small).unwrap()).unwrap();
+    assert_eq!(parsed["b"].to_string(), r#"[1,"x"]"#);
+    let (anchor, aliases) = ("x".repeat(200_000), vec!["*a"; 40_000].join(","));
+    let bomb = format!(r#"{{"y":"a: &a {anchor}\nb: [{aliases}]"}}"#);
+    let error = change(program, &bomb).unwrap_err();
+    assert!(error.contains("more than 128 MiB"), "{error}");
+}

@@ -8,6 +8,7 @@
 //!   goes wrong there.
 //! - [`pilot`]: slot, first copy, stream; [`slot`], [`publication`] and [`units`]: what the server has for that.
 //! - [`identity`], [`guard`] and [`blocking`] keep the publication and the snapshot from harming the application.
+//! - [`layout`]: DDL that changes a table's rows without a word in the stream.
 //! - [`note`]: what the publication's comment keeps; [`anew`]: what comes after a gap.
 //! - [`first_copy`]: all rows as they stood at one moment; [`retake`] and [`window`]: a table once more, while it changes.
 //!   [`waiting`] has the tables whose turn comes later, [`today`] their names, and [`unseen`] what a read may have missed.
@@ -32,6 +33,7 @@ mod guard;
 mod identity;
 mod keeper;
 mod kind;
+mod layout;
 mod line;
 mod login;
 mod lsn;

@@ -32,6 +32,9 @@ use crate::{
 };
 use notes::Notes;
 
+/// I9: output after which a chunk ends early. Steps can turn a MiB of small messages into gigabytes.
+const OUTPUT_BYTES_MAX: usize = 32 << 20;
+
 /// What a chunk of the buffer became.
 pub(crate) struct Chunk {
     /// Records by sink.
@@ -39,6 +42,8 @@ pub(crate) struct Chunk {
     pub(crate) next: u64,
     pub(crate) position: Option<Position>,
     pub(crate) together: Together,
+    /// Entries that were not evaluated because the output had reached [`OUTPUT_BYTES_MAX`].
+    pub(crate) rest: Vec<Entry>,
 }
 
 impl Chunk {
@@ -49,6 +54,7 @@ impl Chunk {
             next,
             position,
             together,
+            ..
         } = self;
         let work = records.into_iter().map(|records| Work {
             records,
@@ -96,6 +102,26 @@ struct Into<'a> {
     /// By sink.
     records: &'a mut [Vec<Record>],
     failures: &'a mut Vec<FailedMessage>,
+}
+
+/// Adds up the size of records as they are appended.
+#[derive(Default)]
+struct OutputMeter {
+    /// By sink: how many records are counted.
+    counted: Vec<usize>,
+    bytes: usize,
+}
+
+impl OutputMeter {
+    fn is_full(&mut self, records: &[Vec<Record>]) -> bool {
+        self.counted.resize(records.len(), 0);
+        for (records, counted) in records.iter().zip(&mut self.counted) {
+            let sizes = records[*counted..].iter().map(|it| it.message.size());
+            self.bytes += sizes.sum::<usize>();
+            *counted = records.len();
+        }
+        self.bytes >= OUTPUT_BYTES_MAX
+    }
 }
 
 /// What evaluators of one workflow share.
@@ -203,36 +229,32 @@ impl GraphEvaluator {
     ) -> Result<(Chunk, Vec<FailedMessage>), Stop> {
         let expected = |sink| usize::from(only.contains(sink)) * entries.len();
         let sinks = 0..self.sinks.len();
-        let mut records: Vec<Vec<Record>> = sinks
-            .map(|sink| Vec::with_capacity(expected(sink)))
-            .collect();
-        let next = entries.last().map_or(0, |entry| entry.seq + 1);
-        let position = source_position::behind(
-            entries
-                .iter()
-                .filter_map(|entry| entry.message.position.as_ref()),
-        );
-        let together = self.together_in(&entries);
+        let mut records: Vec<_> = sinks.map(expected).map(Vec::with_capacity).collect();
+        let end = entries.last().map_or(0, |entry| entry.seq + 1);
         let computes = self.versions.computes();
+        // Without steps the chunk cannot end early, so its position is known at once.
+        let positions = entries.iter().filter_map(|it| it.message.position.as_ref());
+        let mut position = source_position::behind(positions.filter(|_| !computes));
+        let (mut together, mut output) = (Together::default(), OutputMeter::default());
         let mut failures = Vec::new();
         let mut turn = Instant::now();
         // A chunk is mostly of one version; its counts are added up before they are published.
         let mut present: Option<Arc<Version>> = None;
-        let mut entries = entries.into_iter();
-        while let Some(entry) = entries.next() {
+        let (mut entries, mut next) = (entries.into_iter(), end);
+        while !(computes && output.is_full(&records))
+            && let Some(entry) = entries.next()
+        {
+            next = entry.seq + 1;
+            self.note_together(&entry, &mut together);
+            if computes && let Some(later) = &entry.message.position {
+                source_position::take(&mut position, later);
+            }
             let Some(version) = self.versions.of(entry.seq) else {
                 continue;
             };
             let version = match present.take() {
                 Some(present) if Arc::ptr_eq(&present, version) => present,
-                before => {
-                    let version = version.clone();
-                    self.end(before.as_deref());
-                    let shown = (&self.board, &self.workflow);
-                    prepare_encoders(&version.graph, only, shown).await?;
-                    self.begin(&version, only, next);
-                    version
-                }
+                before => self.switch((before, version.clone()), only, end).await?,
             };
             if let Some(decoder) = version.graph.decoder_of(&entry.message)
                 && self.is_decoded(&entry)
@@ -261,6 +283,9 @@ impl GraphEvaluator {
             }
             present = Some(version);
         }
+        if let Some(version) = present.as_deref().filter(|_| next < end) {
+            self.counting.release(&version.tally, next..end);
+        }
         self.end(present.as_deref());
         self.out.facts.forget();
         let chunk = Chunk {
@@ -268,30 +293,35 @@ impl GraphEvaluator {
             next,
             position,
             together,
+            rest: entries.collect(),
         };
         Ok((chunk, failures))
     }
 
-    /// Returns what belongs together in a sink, too.
-    fn together_in(&self, entries: &[Entry]) -> Together {
-        let mut together = Together::default();
+    /// Goes from one version of the graph to another, for messages below `end`.
+    async fn switch(
+        &mut self,
+        (before, version): (Option<Arc<Version>>, Arc<Version>),
+        only: SinkSet,
+        end: u64,
+    ) -> Result<Arc<Version>, Stop> {
+        self.end(before.as_deref());
+        prepare_encoders(&version.graph, only, (&self.board, &self.workflow)).await?;
+        self.begin(&version, only, end);
+        Ok(version)
+    }
+
+    /// Notes what belongs together in a sink, too.
+    fn note_together(&self, entry: &Entry, together: &mut Together) {
         if !self.transactions.are_known() {
-            return together;
+            return;
         }
-        for Entry {
-            seq,
-            message,
-            replay,
-        } in entries
-        {
-            // A replayed dead letter stands for itself.
-            if replay.is_none() && self.transactions.have(message) {
-                together.note(*seq, message.position.is_some());
-            } else {
-                together.note_other(*seq);
-            }
+        // A replayed dead letter stands for itself.
+        if entry.replay.is_none() && self.transactions.have(&entry.message) {
+            together.note(entry.seq, entry.message.position.is_some());
+        } else {
+            together.note_other(entry.seq);
         }
-        together
     }
 
     /// Whether a message enters the graph as it came.

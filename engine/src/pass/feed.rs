@@ -135,10 +135,10 @@ impl Feed {
         let work = match reader.read(limit).await? {
             Found::Entries(mut entries) => {
                 let rest = entries.split_off(self.evaluator.together(&entries));
-                if let Some(first) = rest.first() {
+                let chunk = self.evaluator.evaluate(entries, only).await?;
+                if let Some(first) = chunk.rest.first().or(rest.first()) {
                     *reader = self.buffer.reader(first.seq);
                 }
-                let chunk = self.evaluator.evaluate(entries, only).await?;
                 // One for each sink of the workflow, this one among them.
                 let mut work = chunk.into_work();
                 work.swap_remove(self.sink)

@@ -11,6 +11,7 @@ use vrl::{
 
 use vrl::prelude::kind;
 
+use super::yaml;
 use crate::{guard::INDEX_MAX, meter};
 
 /// Counts a value that is kept once more.
@@ -23,6 +24,7 @@ const PATH: &str = "_path";
 const SCALE: &str = "_scale";
 const SHORT: &str = "_short";
 const XML: &str = "_xml";
+const YAML: &str = "_yaml";
 
 /// Longest text that is put between others, or in place of single letters.
 const SHORT_MAX: usize = 64;
@@ -48,6 +50,7 @@ pub(crate) const CHECKS: &[Check] = &[
     check("format_number", "decimal_separator", 2, SHORT),
     check("format_number", "grouping_separator", 3, SHORT),
     check("parse_xml", "value", 0, XML),
+    check("parse_yaml", "value", 0, YAML),
     check("set", "path", 1, PATH),
     check("sieve", "replace_single", 2, SHORT),
     check("sieve", "replace_repeated", 3, SHORT),
@@ -72,7 +75,7 @@ type Look = fn(&Value) -> Result<(), vrl::compiler::ExpressionError>;
 
 /// Returns all of them.
 pub(super) fn functions() -> impl Iterator<Item = Box<dyn Function>> {
-    let all: [(&'static str, Look); 8] = [
+    let all: [(&'static str, Look); 9] = [
         (COUNTED, meter::charge),
         (NUMBER, |value| {
             if value.is_bytes() {
@@ -107,6 +110,9 @@ pub(super) fn functions() -> impl Iterator<Item = Box<dyn Function>> {
         (XML, |value| match value.as_bytes() {
             Some(text) if nests_too_deep(text) => Err(meter::too_deep()),
             _ => Ok(()),
+        }),
+        (YAML, |value| {
+            value.as_bytes().map_or(Ok(()), |text| yaml::check(text))
         }),
     ];
     all.into_iter()

@@ -123,18 +123,20 @@ impl Catalog {
         let has_generated = self.version().await? >= 18;
         let rows = self
             .query(&format!(
-                "SELECT a.attname, a.attnum, a.attnotnull, coalesce(a.attnum = ANY (i.indkey), false) FROM pg_attribute a \
+                "SELECT a.attname, a.attnum, a.attnotnull, coalesce(a.attnum = ANY (i.indkey), false), \
+                 coalesce(NOT i.indimmediate, false) FROM pg_attribute a \
                  LEFT JOIN pg_index i ON i.indrelid = a.attrelid AND i.indisprimary \
                  WHERE a.attrelid = {id} AND a.attnum > 0 AND (a.attgenerated = '' OR {has_generated}) ORDER BY a.attnum"
             ))
             .await?;
         let fact = |row: Cells| {
-            let [name, number, is_required, is_key] = row.try_into().ok()?;
+            let [name, number, is_required, is_key, is_deferrable] = row.try_into().ok()?;
             Some(ColumnFact {
                 name: name?,
                 number: number?.parse().ok(),
                 is_required: is_required? == "t",
                 is_key: is_key? == "t",
+                is_deferrable: is_deferrable? == "t",
             })
         };
         Ok(rows.into_iter().filter_map(fact).collect())

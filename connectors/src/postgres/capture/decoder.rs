@@ -1,5 +1,6 @@
 //! Messages from the stream of changes.
 
+mod deferrable;
 mod splice;
 
 use std::{collections::HashMap, sync::Arc, time::Duration};
@@ -27,6 +28,7 @@ use super::{
     unreadable,
     window::{Turn, Windows},
 };
+use deferrable::TakenKeys;
 
 /// In a transaction with more messages than this, one of so many has a position, so that not all of it is repeated after an
 /// interruption.
@@ -67,6 +69,7 @@ struct Transaction {
     number: u64,
     /// How many of them were stored before an interruption.
     skips: u64,
+    taken: TakenKeys,
 }
 
 /// Turns frames into messages.
@@ -217,7 +220,12 @@ impl Decoder {
                 }
                 self.add(relation, Operation::Update, new, old, &LookedUp::new())?;
             }
-            Event::Delete { relation, old } => self.remove(relation, old)?,
+            Event::Delete { relation, old } => {
+                if self.table(relation)?.has_deferrable_key {
+                    return Ok(false);
+                }
+                self.remove(relation, old)?;
+            }
             Event::Begin(begin) => self.begin(begin)?,
             Event::Commit(commit) => self.commit(commit)?,
             Event::Other => {}
@@ -235,6 +243,7 @@ impl Decoder {
                 old: Some(old),
                 new,
             } => self.replace(relation, old, new).await?,
+            Event::Delete { relation, old } => self.vacate(relation, old).await?,
             Event::Message(mark) => match self.windows.mark(mark) {
                 Some(Turn::Opened) => self.open_window().await?,
                 Some(Turn::Closed(window)) => self.close_window(window).await?,
@@ -263,6 +272,7 @@ impl Decoder {
             id: begin.transaction,
             number: 0,
             skips,
+            taken: TakenKeys::default(),
         });
         self.idle = None;
         Ok(())
@@ -318,11 +328,12 @@ impl Decoder {
         old: Option<Old<'_>>,
         looked_up: &LookedUp,
     ) -> Result<(), ConnectorError> {
-        if self.count()? {
-            let table = self.table(relation)?;
-            let Some(transaction) = &self.transaction else {
-                return Err(out_of_order());
-            };
+        let (is_new, table) = (self.count()?, self.table(relation)?);
+        let transaction = self.transaction.as_mut().ok_or_else(out_of_order)?;
+        if operation == Operation::Create {
+            transaction.taken.note(&table, new);
+        }
+        if is_new {
             let origin = origin(&table, transaction);
             let message = self.writer.row(origin, operation, new, old, looked_up);
             self.push(&table, message);
@@ -355,7 +366,7 @@ impl Decoder {
             // If it has moved on or is gone, what comes later in the stream tells so.
             looked_up = self.catalog.row(&table, &key, &columns, id).await?;
         }
-        self.remove(relation, old)?;
+        self.vacate(relation, old).await?;
         self.add(relation, Operation::Create, new, Some(old), &looked_up)?;
         Ok(())
     }

@@ -66,6 +66,14 @@ pub(super) async fn audit(
     catalog: &mut Catalog,
     publication: &str,
 ) -> Result<Vec<IdentityProblem>, ConnectorError> {
+    let members = members_query(catalog).await?;
+    let leaves = load(catalog, publication, &members).await?;
+    let problems = leaves.iter().filter_map(|leaf| leaf.problem(publication));
+    Ok(problems.collect())
+}
+
+/// Returns a query for the tables of the publication whose row is `p`.
+pub(super) async fn members_query(catalog: &mut Catalog) -> Result<String, ConnectorError> {
     let in_schema = match catalog.version().await? {
         ..15 => "false",
         _ => {
@@ -73,13 +81,10 @@ pub(super) async fn audit(
         }
     };
     // Tables below 16384 are the server's own.
-    let members = format!(
+    Ok(format!(
         "SELECT r.prrelid FROM pg_publication_rel r JOIN p ON p.oid = r.prpubid UNION \
          SELECT c.oid FROM pg_class c, p WHERE c.relkind IN ('r', 'p') AND c.oid >= 16384 AND (p.puballtables OR {in_schema})"
-    );
-    let leaves = load(catalog, publication, &members).await?;
-    let problems = leaves.iter().filter_map(|leaf| leaf.problem(publication));
-    Ok(problems.collect())
+    ))
 }
 
 /// Makes the error with which the source refuses to start.

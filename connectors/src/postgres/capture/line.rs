@@ -33,6 +33,24 @@ impl Line {
         }
     }
 
+    /// Makes a row of `count` columns from values that were looked up. Those that are missing count as unchanged.
+    pub(super) fn of_values(count: usize, values: &[(usize, Option<String>)]) -> Self {
+        let mut line = Self::default();
+        for column in 0..count {
+            line.count += 1;
+            match values.iter().find(|(at, _)| *at == column) {
+                Some((_, Some(text))) => {
+                    line.bytes.push(b't');
+                    line.bytes.extend((text.len() as u32).to_be_bytes());
+                    line.bytes.extend(text.as_bytes());
+                }
+                Some((_, None)) => line.bytes.push(b'n'),
+                None => line.bytes.push(b'u'),
+            }
+        }
+        line
+    }
+
     fn push(&mut self, field: &[u8]) {
         self.count += 1;
         if field == b"\\N" {

@@ -1,6 +1,6 @@
 //! What the comment of a publication keeps: who works with it, and which of its tables came and went. It outlives a crash.
 
-use std::fmt::Write as _;
+use std::{collections::BTreeMap, fmt::Write as _};
 
 /// How the comment of a publication begins that was made here, and that may therefore be changed and dropped here.
 pub(super) const OURS: &str = "made by Hermod";
@@ -9,6 +9,10 @@ const SLOTS: &str = "slots";
 const UNREAD: &str = "to be read";
 const READ: &str = "read by";
 const LEFT: &str = "left out";
+const NAMES: &str = "names";
+
+/// How many names are remembered that no published table has any more.
+const FORMER_NAMES_MAX: usize = 1_000;
 
 /// The comment of a publication that was made here.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -21,6 +25,8 @@ pub(super) struct Note {
     pub(super) read_by: Vec<String>,
     /// Tables that were taken out of it. Nobody knows what becomes of their rows.
     pub(super) left: Vec<u32>,
+    /// Which table was last published under a name, by the name's checksum.
+    pub(super) names: BTreeMap<u32, u32>,
 }
 
 /// A table that came later than the capture.
@@ -45,6 +51,7 @@ impl Note {
                 UNREAD => note.unread = words.filter_map(late).collect(),
                 READ => note.read_by = words.map(str::to_owned).collect(),
                 LEFT => note.left = words.filter_map(|word| word.parse().ok()).collect(),
+                NAMES => note.names = words.filter_map(named).collect(),
                 _ => {}
             }
         }
@@ -68,7 +75,25 @@ impl Note {
         add(UNREAD, unread.collect());
         add(READ, self.read_by.clone());
         add(LEFT, self.left.iter().map(u32::to_string).collect());
+        let names = self.names.iter().map(|(name, id)| format!("{name:x}={id}"));
+        add(NAMES, names.collect());
         text
+    }
+
+    /// Whether another table was last published under a table's name.
+    pub(super) fn is_successor(&self, name: &str, table: u32) -> bool {
+        let known = self.names.get(&crc32fast::hash(name.as_bytes()));
+        known.is_some_and(|known| *known != table)
+    }
+
+    /// Notes the names of all tables that are published now.
+    pub(super) fn name(&mut self, tables: impl Iterator<Item = (String, u32)>) {
+        let hashed = tables.map(|(name, id)| (crc32fast::hash(name.as_bytes()), id));
+        let current: BTreeMap<u32, u32> = hashed.collect();
+        let mut former = Vec::from_iter(std::mem::replace(&mut self.names, current));
+        former.retain(|(name, _)| !self.names.contains_key(name));
+        former.sort_by_key(|(_, table)| std::cmp::Reverse(*table));
+        self.names.extend(former.into_iter().take(FORMER_NAMES_MAX));
     }
 
     /// Notes that a table has come, whose rows are to be read.
@@ -106,6 +131,11 @@ impl Note {
             self.left.push(table);
         }
     }
+}
+
+fn named(word: &str) -> Option<(u32, u32)> {
+    let (name, table) = word.split_once('=')?;
+    Some((u32::from_str_radix(name, 16).ok()?, table.parse().ok()?))
 }
 
 fn late(word: &str) -> Option<Late> {

@@ -238,6 +238,12 @@ async fn update(
     mut note: Note,
 ) -> Result<Option<PublicationState>, ConnectorError> {
     let mut difference = Difference::find(catalog, need, true).await?;
+    for found in difference.kept.iter().chain(&difference.missing) {
+        // The sinks have its predecessor's rows under its name, as they have those of a table that was left out for a while.
+        if note.is_successor(&table(&found.schema, &found.name), found.id) {
+            note.leave_out(found.id);
+        }
+    }
     let problems = admission::admit(catalog, need, &note, &mut difference.missing).await?;
     let mut statements = difference.statements(need.publication);
     let Difference {
@@ -249,7 +255,9 @@ async fn update(
     if is_shared && !extra.is_empty() {
         return Err(differs(need, "serves other captures as well", &statements));
     }
-    let known = note.clone();
+    if !need.tables.is_empty() {
+        note.name(names(kept).chain(names(missing)));
+    }
     if !note.slots.iter().any(|slot| slot == need.slot) {
         note.slots.push(need.slot.to_owned());
     }
@@ -261,7 +269,7 @@ async fn update(
         // The first copy has them all.
         note.settle(need.slot);
     }
-    if note != known || !statements.is_empty() {
+    if note.text() != comment || !statements.is_empty() {
         statements.push(remark(need.publication, &note));
         wait_for_vacuum(catalog, [ids(missing), ids(extra)].concat()).await?;
         let texts = (Some(comment), Some(note.text()));
@@ -282,6 +290,11 @@ async fn update(
 
 pub(super) fn ids(tables: &[Found]) -> Vec<u32> {
     tables.iter().map(|found| found.id).collect()
+}
+
+fn names(tables: &[Found]) -> impl Iterator<Item = (String, u32)> {
+    let tables = tables.iter();
+    tables.map(|found| (table(&found.schema, &found.name), found.id))
 }
 
 /// Makes autovacuum let go of tables, which it does only for somebody who has waited longer than [`LOCK_TIMEOUT`]. Each table is
@@ -358,10 +371,11 @@ async fn make(catalog: &mut Catalog, need: &Need<'_>) -> Result<bool, ConnectorE
     if !assessment.problems.is_empty() {
         return Err(identity::refusal(&assessment.problems));
     }
-    let note = Note {
+    let mut note = Note {
         slots: vec![need.slot.to_owned()],
         ..Note::default()
     };
+    note.name(names(&wanted));
     // Partitions come under the name of the whole table, under which their rows are read as well. I11: tables are listed, for
     // `FOR TABLES IN SCHEMA` would take in those that are created later, unchecked.
     let generated = if assessment.needs_generated {

@@ -28,6 +28,8 @@ pub(super) struct ColumnFact {
     pub(super) is_required: bool,
     /// Whether it is part of the primary key.
     pub(super) is_key: bool,
+    /// Whether that key is deferrable.
+    pub(super) is_deferrable: bool,
 }
 
 /// Gives columns the names that they had when the stream spoke of them, where their order tells which is which: columns keep
@@ -69,6 +71,8 @@ pub(super) struct Table {
     pub(super) columns: Vec<Plan>,
     /// Indexes of the key's columns, ascending.
     pub(super) key: Vec<usize>,
+    /// Whether two rows may have the same key for a part of a transaction.
+    pub(super) has_deferrable_key: bool,
     pub(super) shape: Arc<Shape>,
     /// What every message of a whole row has beside its payload.
     pub(super) metadata: Metadata,
@@ -154,6 +158,7 @@ impl Table {
             name: named.name.into(),
             columns: plans,
             key,
+            has_deferrable_key: has_primary && facts.iter().any(|fact| fact.is_deferrable),
             metadata: Message::new("", "")
                 .with_row(Row::new(Arc::clone(&shape)))
                 .metadata,
@@ -189,6 +194,7 @@ mod tests {
             number: None,
             is_required: is_key,
             is_key,
+            is_deferrable: false,
         };
         vec![fact("id", true), fact("b", false)]
     }

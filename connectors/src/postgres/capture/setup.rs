@@ -339,7 +339,40 @@ async fn about_table(
         let fix = format!("ALTER TABLE {place} ADD PRIMARY KEY (…)");
         all.push(Finding::new(Weight::Warning, message).with_mend(fix));
     }
+    all.extend(about_omissions(catalog, found).await?);
     Ok(owns)
+}
+
+/// Warns of the parts of a table that the server does not send.
+async fn about_omissions(
+    catalog: &mut Catalog,
+    found: &Found,
+) -> Result<Vec<Finding>, ConnectorError> {
+    let rows = catalog
+        .query(&format!(
+            "WITH RECURSIVE tree (id) AS (SELECT {id}::oid UNION SELECT inhrelid FROM tree JOIN pg_inherits ON inhparent = id) \
+             SELECT (SELECT string_agg(c.oid::regclass::text, ', ') FROM tree JOIN pg_class c ON c.oid = id \
+             WHERE c.relpersistence = 'u'), (SELECT string_agg(quote_ident(attname), ', ') FROM pg_attribute \
+             WHERE attrelid = {id} AND attgenerated <> '' AND NOT attisdropped)",
+            id = found.id
+        ))
+        .await?;
+    let Some(Ok([unlogged, generated])) = rows.into_iter().next().map(<[_; 2]>::try_from) else {
+        return Ok(Vec::new());
+    };
+    let place = table(&found.schema, &found.name);
+    let unlogged = unlogged.map(|names| {
+        let message = format!("changes in UNLOGGED parts of {place} are not captured: {names}");
+        Finding::new(Weight::Warning, message).with_mend("ALTER TABLE … SET LOGGED")
+    });
+    let generated = generated.map(|names| {
+        let message = format!(
+            "generated columns of {place} are left out ({names}), except for stored ones in a publication with \
+             `publish_generated_columns = stored` (PostgreSQL 18)"
+        );
+        Finding::new(Weight::Warning, message)
+    });
+    Ok(unlogged.into_iter().chain(generated).collect())
 }
 
 /// Says who has to make the publication, if it is not there and the user may not.

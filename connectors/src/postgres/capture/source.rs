@@ -66,7 +66,7 @@ pub struct PostgresCapture {
     retained: watch::Receiver<Retained>,
     /// Which wanted tables are not captured, and why.
     warning: Option<String>,
-    guard: watch::Receiver<GuardStatus>,
+    guard: watch::Sender<GuardStatus>,
     /// Both end with the source.
     tasks: JoinSet<()>,
     looks: JoinSet<()>,
@@ -150,6 +150,11 @@ impl PostgresCapture {
         if let Some(warning) = &state.warning {
             tracing::warn!(publication = flight.publication, "{warning}");
         }
+        // I11: the publication is in force from here on, and creating the slot may wait for long.
+        let mut looks = JoinSet::new();
+        let guard = PublicationGuard::new(catalog.another(), &need, &state).await?;
+        let guard_status = guard.status.clone();
+        looks.spawn(guard.run());
         let ground = flight.ground(place).await?;
         let (sender, parcels) = queue(PARCELS, PARCEL_BYTES);
         let (commands, ordered) = unbounded_channel();
@@ -163,13 +168,6 @@ impl PostgresCapture {
         let base = Arc::new(ground.place.clone());
         let outlet = Outlet::new(sender, ground.place.clone(), generation);
         let (told, retained) = watch::channel(Retained::default());
-        let guard = PublicationGuard {
-            catalog: catalog.another(),
-            publication: flight.publication.clone(),
-            is_managed: state.is_managed,
-            excluded: state.excluded,
-            status: watch::Sender::default(),
-        };
         let watch = Watch {
             catalog,
             slot: flight.slot.clone(),
@@ -194,16 +192,15 @@ impl PostgresCapture {
             unsettled: None,
             retained,
             warning: state.warning,
-            guard: guard.status.subscribe(),
+            guard: guard_status,
             tasks: JoinSet::new(),
-            looks: JoinSet::new(),
+            looks,
         };
         // It finds the order when it begins, and tells a place that has it before anything else.
         capture.adopt(&state.unread)?;
         let run = flight.run(ground, outlet, progress, requests);
         capture.tasks.spawn(run);
         capture.looks.spawn(watch.run());
-        capture.looks.spawn(guard.run());
         Ok(capture)
     }
 
@@ -236,7 +233,7 @@ impl PostgresCapture {
     /// Dropping the future loses nothing.
     pub(super) async fn take(&mut self, limit: ReadLimit) -> Result<Taken, ConnectorError> {
         if self.ready.is_empty() {
-            let guard = &mut self.guard;
+            let mut guard = self.guard.subscribe();
             let must_reopen = async { guard.wait_for(|it| it.must_reopen).await.is_ok() };
             let parcel = tokio::select! {
                 biased;
@@ -374,8 +371,8 @@ impl Source for PostgresCapture {
             report.gauges.push(Gauge::new("left_bytes", left as f64));
         }
         let (guarded, trouble) = (self.guard.borrow(), self.trouble.borrow());
-        let warnings = [&self.warning, &guarded.warning, &*trouble];
-        let warnings: Vec<_> = warnings.into_iter().filter_map(Option::as_deref).collect();
+        let own = self.warning.iter().chain(&*trouble).map(String::as_str);
+        let warnings: Vec<_> = own.chain(guarded.warnings()).collect();
         report.warning = (!warnings.is_empty()).then(|| warnings.join("; "));
         report
     }
@@ -388,13 +385,15 @@ impl Source for PostgresCapture {
         let mut catalog = Catalog::new(self.origin.clone(), Text::new());
         let all = units::again(&mut catalog, &self.publication, &tables).await?;
         // Rows that are gone here must not stay where they were written.
-        self.take_again(all.into_iter().map(|table| (table, true)).collect())
+        self.take_again(all.iter().map(|table| (*table, true)).collect())?;
+        self.guard
+            .send_modify(|status| status.diverged.retain(|table, _| !all.contains(table)));
+        Ok(())
     }
 }
 
 fn tables_changed() -> ConnectorError {
-    let message =
-        "a table's replica identity has changed; the source reconnects to update its publication";
+    let message = "a table was replaced, or its children or replica identity have changed; the source reconnects to update its publication";
     ConnectorError::new(ErrorKind::Unavailable, message)
 }
 

@@ -6,6 +6,7 @@ mod copying;
 mod gaps;
 mod identity;
 mod kills;
+mod layout;
 mod locks;
 mod login;
 mod setup;

@@ -140,11 +140,19 @@ fn print_all(statuses: &Value) {
                 cell(&status["version"]),
                 cell(&status["buffered"]),
                 cell(&status["dead_letters"]),
-                cell(&status["reason"]),
+                cell(reason(status)),
             ]
         })
         .collect();
     output::table(HEADS, &rows);
+}
+
+/// Returns why a workflow is not simply running. One that is at its quota runs, and its source is blocked.
+fn reason(status: &Value) -> &Value {
+    match &status["reason"] {
+        Value::Null => &status["source"]["blocked"],
+        reason => reason,
+    }
 }
 
 fn print_sinks(sinks: &Value) {

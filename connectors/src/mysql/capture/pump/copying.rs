@@ -54,6 +54,7 @@ impl Pump {
             let mut other = self.connect().await?;
             let found = replica::place_at(&mut other, at).await?;
             drop(other);
+            self.replace_interrupted_copy(&keyless, outlet);
             let reader = (&self.config, session);
             let done = whole::copy(reader, &keyless, outlet, &mut self.place).await?;
             for table in &keyless[done..] {
@@ -82,6 +83,27 @@ impl Pump {
             outlet.send_place(self.place.clone()).await?;
         }
         Ok(())
+    }
+
+    /// Has tables emptied at the sinks if an earlier attempt gave out some of their rows. The log is followed from the moment of
+    /// the new copy on, so nothing else would remove the rows that were deleted in between.
+    fn replace_interrupted_copy(&mut self, tables: &[Found], outlet: &mut Outlet) {
+        let Some(copy) = self.place.copy.as_mut().filter(|copy| copy.rows > 0) else {
+            return;
+        };
+        // New ids: a sink that drops duplicates must not take these rows for those that it has just removed.
+        copy.began = format!("{}:{}:{}", self.place.file, self.place.at, self.opened);
+        let mut copy = copy.clone();
+        for table in tables {
+            let again = MysqlAgain {
+                database: table.database.clone(),
+                table: table.name.clone(),
+                replaces: true,
+            };
+            copy.rows += 1;
+            self.place.copy = Some(copy.clone());
+            outlet.push_at(emptied(&again, &copy), self.place.clone(), true);
+        }
     }
 
     /// Looks at tables as they stand at one moment, as soon as there is one at which nothing is hidden.

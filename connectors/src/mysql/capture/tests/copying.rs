@@ -196,6 +196,30 @@ async fn tables_without_a_key_are_copied_as_they_stood_at_one_moment() {
     keyless(MySql::shared()).await;
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn rows_deleted_while_a_single_statement_snapshot_was_interrupted_do_not_stay() {
+    let server = MySql::shared();
+    let name = database(server);
+    server.run(&format!(
+        "USE {name}; CREATE TABLE t (k enum('z', 'a') DEFAULT 'z', id int, PRIMARY KEY (k, id)); \
+         INSERT INTO t (id) SELECT seq FROM {}",
+        numbers(1000)
+    ));
+    let factory = factory(server, &name, &json!({}));
+    let mut reader = Reader::open(&factory, None).await;
+    let first = reader.read(300).await;
+    let position = reader.position.clone();
+    reader.close().await;
+    server.run(&format!("DELETE FROM {name}.t WHERE id <= 10"));
+
+    let mut reader = Reader::open(&factory, position).await;
+    let again = reader.read(991).await;
+    assert!(again[0].table_event().is_some(), "{:?}", again[0]);
+    assert_eq!(payload(&again[1]), r#"{"k":"z","id":11}"#);
+    assert!(again.iter().all(|message| message.id != first[0].id));
+    reader.close().await;
+}
+
 async fn keyless(server: &dyn Server) {
     let name = database(server);
     server.run(&format!(

@@ -200,7 +200,11 @@ fn published(site: &Site<'_>) -> String {
 }
 
 /// Reads until the source asks to be opened again, and does that.
-async fn reopen(site: &Site<'_>, mut old: PostgresCapture, at: &Position) -> PostgresCapture {
+pub(super) async fn reopen(
+    site: &Site<'_>,
+    mut old: PostgresCapture,
+    at: &Position,
+) -> PostgresCapture {
     let error = loop {
         if let Err(error) = timeout(PATIENCE, old.read(LIMIT)).await.unwrap() {
             break error;

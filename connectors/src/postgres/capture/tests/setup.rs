@@ -261,10 +261,8 @@ async fn a_table_that_comes_later_is_read_by_every_capture_of_the_publication() 
         capture.acknowledge(&position).await.unwrap();
         capture.close().await.unwrap();
     }
-    let comment =
-        format!("SELECT obj_description(oid) FROM pg_publication WHERE pubname = '{name}'");
     let slots = format!("made by Hermod; slots: {name} {name}_next");
-    assert_eq!(site.run(&comment), slots);
+    assert_eq!(comment(&site), slots);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -348,11 +346,11 @@ async fn a_table_is_listed_with_the_columns_that_its_rows_would_have() {
     assert_eq!(brought.columns().len(), 3);
 }
 
-/// What the comment of the site's publication says.
+/// What the comment of the site's publication says, apart from the names of its tables.
 fn comment(site: &Site<'_>) -> String {
     let name = &site.name;
     site.run(&format!(
-        "SELECT obj_description(oid) FROM pg_publication WHERE pubname = '{name}'"
+        "SELECT split_part(obj_description(oid), '; names: ', 1) FROM pg_publication WHERE pubname = '{name}'"
     ))
 }
 
