@@ -1598,7 +1598,7 @@ export interface paths {
         };
         get?: never;
         put?: never;
-        /** Sends a test over all channels of the setting `notification_settings`, one after the other */
+        /** Sends a test over all channels of the setting `notification_settings`, in their order; a slow one holds up the next for a second at most */
         post: operations["testNotifications"];
         delete?: never;
         options?: never;
@@ -3068,6 +3068,8 @@ export interface components {
             outlook?: string | null;
             /** @description What would make it survive more. */
             advice?: string | null;
+            /** @description Whether too few voters are reachable for any change. Earlier releases omit it. */
+            quorum_lost?: boolean | null;
         };
         /** @description A node of the cluster. */
         Member: {
