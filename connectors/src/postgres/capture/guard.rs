@@ -133,7 +133,7 @@ impl PublicationGuard {
             let remedy = if change.needs_publishing {
                 "add it to the publication, and request a snapshot"
             } else {
-                "request a snapshot of the table if its copy is to follow"
+                "if its copy is to follow, make sure that the target has the same columns and key, and request a snapshot"
             };
             let what = change.text;
             let warning = format!("{what}, and PostgreSQL sends no changes for that; {remedy}");

@@ -1,5 +1,5 @@
-//! Finds DDL that changes the rows of a captured table without a word in the stream: a table that takes another's name, or a
-//! partition that is attached, detached or truncated.
+//! Finds DDL that changes the rows of a captured table without a word in the stream: a table that takes another's name, a
+//! partition that is attached, detached or truncated, or columns and keys that are altered.
 
 use std::collections::{BTreeMap, HashSet};
 
@@ -20,6 +20,26 @@ struct Relation {
     file: Option<u32>,
     role: Role,
     is_unlogged: bool,
+    /// The transaction that made it a partition or child.
+    linked_by: Option<String>,
+    /// The numbers of the primary key's columns.
+    key: Option<String>,
+    /// Of a published table: each column's number, name and type, and whether it has a default.
+    columns: Vec<(String, bool)>,
+}
+
+impl Relation {
+    /// Whether rows that were copied under an earlier definition may differ from the source's. A new column that is NULL
+    /// everywhere is no reason.
+    fn is_altered_since(&self, was: &Self) -> bool {
+        let Some((kept, added)) = self.columns.split_at_checked(was.columns.len()) else {
+            return true;
+        };
+        let mut pairs = kept.iter().zip(&was.columns);
+        pairs.any(|(now, was)| now.0 != was.0)
+            || added.iter().any(|(_, has_default)| *has_default)
+            || self.key != was.key
+    }
 }
 
 #[derive(Clone, Copy, Debug, Deserialize, PartialEq, Eq)]
@@ -61,6 +81,10 @@ impl Layout {
              SELECT t.root, h.inhrelid, t.depth + 1, h.xmin::text FROM tree t JOIN pg_inherits h ON h.inhparent = t.id) \
              SELECT DISTINCT ON (c.oid) json_build_object('id', c.oid::bigint, 'root', t.root::bigint, \
              'name', format('%I.%I', n.nspname, c.relname), 'file', nullif(c.relfilenode::bigint, 0), \
+             'linked_by', t.linked, 'key', (SELECT indkey::text FROM pg_index WHERE indrelid = c.oid AND indisprimary), \
+             'columns', ARRAY(SELECT json_build_array(concat_ws(' ', attnum, attname, atttypid, atttypmod), atthasdef OR atthasmissing) \
+             FROM pg_attribute WHERE attrelid = c.oid AND attnum > 0 AND NOT attisdropped AND NOT (c.relispartition AND t.depth > 0) \
+             ORDER BY attnum), \
              'is_unlogged', c.relpersistence = 'u', 'role', CASE WHEN c.relispartition AND t.depth > 0 THEN \
              CASE WHEN y.xmin::text = t.linked THEN 'partition' ELSE 'attached' END \
              WHEN c.oid IN (SELECT id FROM members) THEN 'published' ELSE 'child' END) \
@@ -95,7 +119,7 @@ impl Layout {
         })
     }
 
-    /// Returns what has happened to partitions and inheritance children since an earlier layout.
+    /// Returns what has happened to the tables since an earlier layout.
     pub(super) fn changes_since(&self, earlier: &Self) -> Vec<Change> {
         // A TRUNCATE of the whole table is in the stream, and leaves no partition its file.
         let is_same = |it: &&Relation| earlier.0.get(&it.id).is_some_and(|was| was.file == it.file);
@@ -107,16 +131,27 @@ impl Layout {
             else {
                 return;
             };
+            let text = if relation.id == root.id {
+                format!("{} {what}", root.name)
+            } else {
+                format!("{} of {} {what}", relation.name, root.name)
+            };
             changes.push(Change {
                 table: root.id,
                 needs_publishing: relation.role == Role::Child,
-                text: format!("{} of {} {what}", relation.name, root.name),
+                text,
             });
         };
         for now in self.0.values() {
             match (earlier.0.get(&now.id), now.role) {
                 (None, Role::Child) => add(now, "is a new inheritance child"),
                 (None, Role::Attached) => add(now, "was attached as a partition"),
+                (Some(was), Role::Attached) if was.linked_by != now.linked_by => {
+                    add(now, "was attached as a partition");
+                }
+                (Some(was), Role::Published) if now.is_altered_since(was) => {
+                    add(now, "has other columns or another key than before");
+                }
                 (Some(was), Role::Partition | Role::Attached)
                     if was.file != now.file && partly_same.contains(&now.root) =>
                 {

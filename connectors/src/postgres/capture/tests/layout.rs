@@ -86,7 +86,7 @@ async fn a_new_inheritance_child_is_captured_without_a_restart() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn partition_maintenance_that_the_server_does_not_send_is_a_warning() {
+async fn ddl_that_the_server_does_not_send_is_a_warning() {
     let tables = "CREATE TABLE t (id int PRIMARY KEY) PARTITION BY LIST (id); \
         CREATE TABLE a PARTITION OF t FOR VALUES IN (1); CREATE TABLE b PARTITION OF t FOR VALUES IN (2); \
         CREATE TABLE c (id int PRIMARY KEY); INSERT INTO c VALUES (3)";
@@ -105,6 +105,11 @@ async fn partition_maintenance_that_the_server_does_not_send_is_a_warning() {
             "attached",
         ),
         ("TRUNCATE a", "truncated"),
+        ("ALTER TABLE t ADD v int DEFAULT 1", "other columns"),
+        (
+            "ALTER TABLE t DETACH PARTITION b; ALTER TABLE t ATTACH PARTITION b DEFAULT",
+            "attached",
+        ),
         ("ALTER TABLE t DETACH PARTITION u", "detached"),
     ] {
         site.run(statement);
