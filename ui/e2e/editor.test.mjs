@@ -229,7 +229,7 @@ test("workflows built from scratch get paths and files of their own, derived fro
     await button("Publish").click();
     await page.getByRole("dialog").getByLabel("Name").fill(name);
     await button("Publish and start").click();
-    await button("Send a test message").waitFor();
+    await page.waitForURL(`**/workflows/${id}/edit*`);
     const { sources, sinks } = await ask(page, "GET", `/api/workflows/${id}/export`);
     assert.deepEqual([sources[0].config.path, sinks[0].config.filename], [id, `data/${id}.ndjson`]);
   }
