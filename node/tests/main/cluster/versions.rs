@@ -222,7 +222,7 @@ fn i2_a_source_moves_between_members_of_the_second_release_and_of_today() {
         "authorization: Bearer {}\r\ncontent-type: application/json\r\nif-match: \"0\"\r\n",
         cluster.token
     );
-    let oidc = json!({"value": {"issuer_url": "http://127.0.0.1:9", "client_id": "c", "allowed_domains": ["example.com"]}});
+    let oidc = json!({"value": {"issuer_url": "http://127.0.0.1:9", "client_id": "c", "redirect_url": "http://127.0.0.1:9/api/auth/callback", "allowed_domains": ["example.com"]}});
     let mut client = Client::connect(cluster.up(0).address).unwrap();
     let refused = client.request(
         "PUT",
