@@ -28,8 +28,10 @@ const NAMED_MAX: usize = 10;
 pub(super) struct GuardStatus {
     /// Whether the set of captured tables has changed, so that the source must be opened again.
     pub(super) must_reopen: bool,
-    /// Problems of tables that Hermod cannot take out of the publication.
+    /// Problems that Hermod cannot repair: tables that it may not remove, unlogged partitions, tables that are gone.
     pub(super) warning: Option<String>,
+    /// Why the last check failed.
+    failure: Option<String>,
     /// Tables whose copies may differ from the source until their next snapshot, with the latest reason.
     pub(super) diverged: BTreeMap<u32, String>,
 }
@@ -37,11 +39,12 @@ pub(super) struct GuardStatus {
 impl GuardStatus {
     pub(super) fn warnings(&self) -> impl Iterator<Item = &str> {
         let diverged = self.diverged.values().take(NAMED_MAX);
-        self.warning.iter().chain(diverged).map(String::as_str)
+        let own = self.failure.iter().chain(&self.warning);
+        own.chain(diverged).map(String::as_str)
     }
 }
 
-/// Watches the replica identities of a publication's tables.
+/// Watches the replica identities and definitions of a publication's tables.
 pub(super) struct PublicationGuard {
     catalog: Catalog,
     publication: String,
@@ -84,15 +87,26 @@ impl PublicationGuard {
             let begun = Instant::now();
             let checked = self.check().await;
             pause = (begun.elapsed() * PAUSE_PER_CHECK_TIME).clamp(PAUSE, PAUSE_MAX);
-            if let Err(error) = checked {
+            if checked.is_err() {
                 pause = PAUSE;
-                tracing::debug!(
-                    error = error.report(),
-                    publication = self.publication,
-                    "cannot check the publication's tables"
-                );
             }
+            self.report_failure(checked.err());
         }
+    }
+
+    /// Shows why the last check failed, until one succeeds: meanwhile nothing protects the application's writes.
+    fn report_failure(&self, error: Option<ConnectorError>) {
+        let failure = error.map(|error| {
+            let (publication, reason) = (&self.publication, error.report());
+            format!("the tables of the publication `{publication}` cannot be checked: {reason}")
+        });
+        if failure == self.status.borrow().failure {
+            return;
+        }
+        if let Some(failure) = &failure {
+            tracing::warn!("{failure}");
+        }
+        self.status.send_modify(|status| status.failure = failure);
     }
 
     async fn check(&mut self) -> Result<(), ConnectorError> {

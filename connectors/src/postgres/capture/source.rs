@@ -238,6 +238,10 @@ impl PostgresCapture {
             let parcel = tokio::select! {
                 biased;
                 true = must_reopen => return Err(tables_changed()),
+                Some(Err(error)) = self.looks.join_next() => {
+                    let message = "the task that monitors the slot or the publication has failed";
+                    return Err(ConnectorError::new(ErrorKind::Internal, message).with_source(error));
+                }
                 parcel = self.parcels.recv() => parcel,
             };
             let parcel = parcel.ok_or_else(|| {

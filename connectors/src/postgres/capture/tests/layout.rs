@@ -147,3 +147,30 @@ async fn i11_the_publication_is_guarded_while_the_slot_waits_for_a_transaction()
     let opened = opening.join_next().await.unwrap().unwrap();
     opened.unwrap().close().await.unwrap();
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn i11_a_table_that_cannot_be_removed_from_the_publication_is_a_warning() {
+    let server = hermod_testkit::Postgres::start_with(&[
+        ("wal_level", "logical"),
+        ("max_prepared_transactions", "1"),
+    ]);
+    let tables =
+        "CREATE TABLE t (id int) PARTITION BY LIST (id); CREATE TABLE u (id int PRIMARY KEY)";
+    let mut site = Site::new(&server, &["t", "u"], tables);
+    let mut capture = site.follow().await;
+    let table = format!("{}.t", site.name);
+    // The lock is there before the problem, so no check can remove the table in between.
+    site.run("CREATE TABLE a PARTITION OF t DEFAULT; ALTER TABLE a REPLICA IDENTITY FULL");
+    server.psql(&format!(
+        "BEGIN; LOCK TABLE ONLY {table} IN SHARE UPDATE EXCLUSIVE MODE; PREPARE TRANSACTION 'lock'"
+    ));
+    site.run("ALTER TABLE a REPLICA IDENTITY DEFAULT");
+    wait_for_warning(&capture, "cannot be checked");
+    server.psql("ROLLBACK PREPARED 'lock'");
+    let published = || server.psql("SELECT count(*) FROM pg_publication_rel");
+    wait_until(PATIENCE, || published() == "1", published);
+    capture.close().await.unwrap();
+    site.canary.take_harm();
+    site.run("DELETE FROM t");
+    site.canary.take_harm();
+}
