@@ -2,11 +2,11 @@
 
 use super::{Client, Observations};
 
-/// Finds InnoDB locks of Hermod's, granted or not. Reading `information_schema` locks rows of MySQL's own statistics cache only.
+/// Finds InnoDB locks of Hermod's, granted or not. Reading `information_schema.TABLES` locks rows of MySQL's own statistics cache only.
 const ROW_LOCKS: &str = "SELECT concat('HARM: Hermod takes InnoDB locks: ', coalesce(t.trx_query, '')) \
     FROM information_schema.INNODB_TRX t JOIN information_schema.PROCESSLIST p ON p.ID = t.trx_mysql_thread_id \
     WHERE p.USER NOT IN ('root', 'system user') AND t.trx_lock_structs > 0 \
-    AND coalesce(t.trx_query, '') NOT LIKE '%FROM information_schema.%'";
+    AND coalesce(t.trx_query, '') NOT LIKE '%FROM information_schema.TABLES %'";
 
 /// Metadata locks on tables, as `owner`, `db`, `name` and `mode`.
 const MYSQL_LOCKS: &str = "SELECT t.PROCESSLIST_ID AS owner, l.OBJECT_SCHEMA AS db, l.OBJECT_NAME AS name, l.LOCK_TYPE AS mode \
