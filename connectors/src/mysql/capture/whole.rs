@@ -155,11 +155,21 @@ fn give(changes: &mut Changes, table: &Table, outlet: &mut Outlet, base: &mut My
 
 /// Returns once DDL waits for a table.
 async fn until_ddl_waits(config: &MysqlCaptureConfig, table: &Found) {
+    let mut has_warned = false;
     loop {
         sleep(PROBE_EVERY).await;
         match probe(config, table).await {
             Ok(()) => return,
-            Err(error) => tracing::debug!(error = error.report(), "cannot check for waiting DDL"),
+            Err(_) if has_warned => {}
+            Err(error) => {
+                has_warned = true;
+                let (table, error) = (table.sql(), error.report());
+                tracing::warn!(
+                    table,
+                    error,
+                    "cannot check for lock waits, so the snapshot may block DDL"
+                );
+            }
         }
     }
 }

@@ -19,6 +19,7 @@ const BLOCKERS: &str = "SELECT DISTINCT unnest(pg_blocking_pids(pid)) FROM pg_lo
 
 /// Publishes the blocking processes, until it is dropped.
 pub(super) async fn watch(mut catalog: Catalog, blockers: Sender<Vec<u32>>) {
+    let mut has_warned = false;
     loop {
         sleep(LOOK_EVERY).await;
         match catalog.query(BLOCKERS).await {
@@ -26,7 +27,15 @@ pub(super) async fn watch(mut catalog: Catalog, blockers: Sender<Vec<u32>>) {
                 let ids = rows.into_iter().flatten().flatten();
                 blockers.send_replace(ids.filter_map(|id| id.parse().ok()).collect());
             }
-            Err(error) => tracing::debug!(error = error.report(), "cannot check for lock waits"),
+            Err(_) if has_warned => {}
+            Err(error) => {
+                has_warned = true;
+                let error = error.report();
+                tracing::warn!(
+                    error,
+                    "cannot check for lock waits, so the snapshot may block DDL"
+                );
+            }
         }
     }
 }
