@@ -137,7 +137,7 @@ fn what_would_fill_the_memory_is_stopped() {
         (doubling("x = string!(.t)", "x = replace(x, \"t\", x)", ".x = x"), "MiB"),
         (doubling("x = string!(.t)", "x = \"{{ x }}{{ x }}\"", ".x = x"), "MiB"),
         ("x = []\nfor_each(range!(0, 100000)) -> |_, _| { x = [x] }\n.x = x".to_owned(), "nests deeper"),
-        ("for_each(range!(0, 100000)) -> |_, _| { for_each(range!(0, 100000)) -> |_, n| { .x = n } }".to_owned(), "seconds"),
+        ("for_each(range!(0, 100000)) -> |_, _| { for_each(range!(0, 100000)) -> |_, n| { .x = n } }".to_owned(), "MiB"),
     ] {
         let error = change(&text, payload).unwrap_err();
         // Whichever limit a slow machine comes to first.
