@@ -31,23 +31,23 @@ after(async () => {
 test("a channel is set up, tested and keeps its secret", async () => {
   await open(page, "/settings");
   const form = page.getByRole("region", { name: "Notifications" });
-  await form.getByLabel("Webhook", { exact: true }).fill(`http://127.0.0.1:${hook.address().port}/`);
+  await form.getByLabel("Webhook URL", { exact: true }).fill(`http://127.0.0.1:${hook.address().port}/`);
   await form.getByRole("button", { name: "Save" }).click();
-  await page.getByText("Notifications are saved").waitFor();
-  await form.getByRole("button", { name: "Send Test Notification" }).click();
+  await page.getByText("Notification settings saved").waitFor();
+  await form.getByRole("button", { name: "Send test notification" }).click();
   await form.getByText(/^Webhook: sent in/).waitFor();
   await form.getByText(/^Email: not set up/).waitFor();
   assert.equal(told.length, 1);
-  assert.equal(await form.getByLabel("Webhook", { exact: true }).inputValue(), "");
+  assert.equal(await form.getByLabel("Webhook URL", { exact: true }).inputValue(), "");
   // Saved again without a change, it stays.
-  await form.getByLabel("Mail server").fill("mail.example.org");
+  await form.getByLabel("SMTP host").fill("mail.example.org");
   await form.getByRole("button", { name: "Save" }).click();
-  await form.getByRole("button", { name: "Send Test Notification" }).click();
+  await form.getByRole("button", { name: "Send test notification" }).click();
   await form.getByText(/^Webhook: sent in/).waitFor();
   assert.equal(told.length, 2);
 });
 
 test("where nothing is the matter the page says so", async () => {
   await open(page, "/alerts");
-  await page.getByText("Nothing is the matter").waitFor();
+  await page.getByText("No active alerts").waitFor();
 });

@@ -50,13 +50,13 @@ export async function visitor(browser, node, { viewport = WIDE, colorScheme = "l
 export async function setUp(page, node) {
   await page.goto(`/setup#${node.token}`);
   await page.getByLabel("Password", { exact: false }).first().fill(PASSWORD);
-  await page.getByRole("button", { name: "Make administrator" }).click();
+  await page.getByRole("button", { name: "Create administrator" }).click();
   await page.getByRole("heading", { name: "Dashboard", level: 1 }).waitFor();
 }
 
 /** Logs in on the page that asks for it. */
 export async function logIn(page, name, password = PASSWORD) {
-  await page.getByLabel("User name").fill(name);
+  await page.getByLabel("Username").fill(name);
   await page.locator('input[name="password"]').fill(password);
   await page.getByRole("button", { name: "Log in" }).click();
 }

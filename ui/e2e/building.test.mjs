@@ -46,7 +46,7 @@ test("a note is written, moved, coloured, copied and undone, by keys and by poin
     sinks: [{ id: "noted-out", type: "file", config: { filename: "noted.ndjson" } }],
   });
   await open(page, "/workflows/noted/edit");
-  await button("Add a note").click();
+  await button("Add note").click();
   await hasFocus(page, '[data-note="note-1"] textarea');
   await page.keyboard.type("<b>Orders</b>\nfrom the shop");
   await note("note-1").getByRole("button", { name: "Blue" }).click();
@@ -78,11 +78,11 @@ test("a note is written, moved, coloured, copied and undone, by keys and by poin
 test("on a phone a note is written, coloured and taken back, and covers no node afterwards", async () => {
   await page.setViewportSize(NARROW);
   await open(page, "/workflows/noted/edit");
-  await button("Add a note").click();
+  await button("Add note").click();
   await hasFocus(page, '[data-note="note-2"] textarea');
   await page.keyboard.type("From the train");
   await note("note-2").getByRole("button", { name: "Pink" }).click();
-  await note("note-1").getByRole("button", { name: "Remove the note" }).click();
+  await note("note-1").getByRole("button", { name: "Remove note" }).click();
   await note("note-1").waitFor({ state: "detached" });
   await button("Undo").click();
   await note("note-1").waitFor();
@@ -100,7 +100,7 @@ test("the overview of a graph that is larger than the view is shown by a key, le
   const nodes = Array.from({ length: 12 }, (_, at) => ({ id: `n${at}`, type: "filter", x: 352 * at, y: 0 }));
   await ask(page, "PUT", "/api/workflows/wide/draft", { document: { id: "wide", nodes, edges: [] } });
   await open(page, "/workflows/wide/edit?node=n0");
-  const overview = page.getByRole("img", { name: /^Overview of the graph/ });
+  const overview = page.getByRole("img", { name: /^Graph minimap/ });
   await page.locator('[data-id="n0"]').focus();
   await page.keyboard.press("m");
   await overview.waitFor();
@@ -112,7 +112,7 @@ test("the overview of a graph that is larger than the view is shown by a key, le
   });
   await page.reload();
   await page.locator('[data-id="n0"]').waitFor();
-  assert.equal(await button("Overview").getAttribute("aria-pressed"), "true");
-  await button("Show all").click();
+  assert.equal(await button("Minimap").getAttribute("aria-pressed"), "true");
+  await button("Fit view").click();
   await overview.waitFor({ state: "detached" });
 });

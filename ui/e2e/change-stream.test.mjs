@@ -41,7 +41,7 @@ async function fill(values) {
 
 /** Adds a node behind another one, and fills its settings. */
 async function add(behind, kind, values = {}) {
-  await button(`Add behind ${behind}`).click();
+  await button(`Add after ${behind}`).click();
   await page.getByRole("option", { name: kind }).first().click();
   await fill(values);
 }
@@ -54,7 +54,7 @@ async function listed(name, value) {
 
 /** Draws a wire from one of a node's ways out to another node. */
 async function wire(from, way, to) {
-  await button("Show all").click();
+  await button("Fit view").click();
   const start = box(from).locator(".react-flow__handle.source").nth(way);
   await start.hover();
   await page.mouse.down();
@@ -83,7 +83,7 @@ test("a change stream is checked, shaped, enriched, joined and reckoned up, and 
     config: { ...database, driver: "postgres", table: "customers" },
   });
   await open(page, "/workflows");
-  await button("New workflow").click();
+  await button("Create workflow").click();
   await page.getByRole("menuitem", { name: "From scratch" }).click();
   await page
     .getByRole("option", { name: /^PostgreSQL/ })
@@ -110,7 +110,7 @@ test("a change stream is checked, shaped, enriched, joined and reckoned up, and 
   await panel().locator('[id$="/config/compute/0/function"]').selectOption("sum");
   await listed("by", "country");
   await add("aggregate", /^File/);
-  await page.getByText(/things? to mend/).waitFor({ state: "detached" });
+  await page.getByText(/^\d+ errors?$/).waitFor({ state: "detached" });
   await button("Publish").click();
   await button("Publish and start").click();
   await page.getByTestId("facts").getByText("Running").waitFor();

@@ -40,9 +40,9 @@ test("the room of each node's disk is told", async () => {
 test("the page of a node says that another one is lost, and that it is back", async () => {
   await page.getByRole("link", { name: "Cluster", exact: true }).first().click();
   const quorum = page.getByTestId("quorum");
-  await quorum.getByText("Survives 1 more loss of 3 voters.").waitFor();
+  await quorum.getByText("Tolerates 1 more failure among 3 voters.").waitFor();
   await cluster.kill(2);
-  await quorum.getByText("Survives no further loss").waitFor();
+  await quorum.getByText("No fault tolerance").waitFor();
   await page.getByRole("link", { name: "Dashboard" }).click();
   await page.getByText("2 of 3 nodes").waitFor();
   await cluster.startAgain(2);
@@ -54,7 +54,7 @@ test("the page of a node that is lost says how old its values are, and goes on w
   const own = await at(1);
   const lost = own.getByTestId("lost");
   await cluster.kill(1);
-  await lost.getByText("Not connected for").waitFor();
+  await lost.getByText("Disconnected for").waitFor();
   await cluster.startAgain(1);
   await lost.waitFor({ state: "detached" });
   await own.getByText("3 of 3 nodes").waitFor();

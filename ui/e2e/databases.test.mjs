@@ -50,7 +50,7 @@ const answers = (sql, expected, database) => becomes(node, () => server.sql(sql,
 /** Opens a template from the menu of the list. */
 async function begin(title) {
   await open(page, "/workflows");
-  await page.getByRole("button", { name: "New workflow" }).click();
+  await page.getByRole("button", { name: "Create workflow" }).click();
   await page.getByRole("menuitem", { name: title }).click();
   await dialog().waitFor();
 }
@@ -64,9 +64,9 @@ const source = (id, tables, user = "postgres") => ({
 test("two tables are ticked by keyboard, looked at, and copied with their changes into another database", async () => {
   await begin("Database → database");
   const from = dialog().getByRole("group", { name: "Read from" });
-  const list = from.getByRole("button", { name: "List the tables" });
+  const list = from.getByRole("button", { name: "List tables" });
   assert.equal(await list.isDisabled(), true, "nothing is asked before it is said where");
-  await dialog().getByRole("button", { name: "Check and start" }).click();
+  await dialog().getByRole("button", { name: "Validate and start" }).click();
   await from.getByText("is missing").first().waitFor();
   await fill(from, "shop");
   await list.click();
@@ -74,11 +74,11 @@ test("two tables are ticked by keyboard, looked at, and copied with their change
   await from.getByLabel("Search tables").fill("customers");
   await page.keyboard.press("ArrowDown");
   await page.keyboard.press("Space");
-  await from.getByRole("button", { name: "Take out public.customers" }).waitFor();
+  await from.getByRole("button", { name: "Remove public.customers" }).waitFor();
   await from.getByLabel("Search tables").fill("");
   await from.getByRole("option", { name: /^orders/ }).click();
 
-  await from.getByRole("button", { name: "Sample of public.customers" }).click();
+  await from.getByRole("button", { name: "Preview public.customers" }).click();
   const sample = from.getByRole("table", { name: "First rows of public.customers" });
   await sample.getByRole("cell", { name: "<b>Ann</b>", exact: true }).waitFor();
   assert.equal(await sample.locator("b").count(), 0, "what people have written stays text");
@@ -87,11 +87,11 @@ test("two tables are ticked by keyboard, looked at, and copied with their change
   assert.match(cells.at(-1), /^long long .{50}…$/);
 
   await fill(dialog().getByRole("group", { name: "Write to" }), "warehouse");
-  await dialog().getByRole("button", { name: "Check and start" }).click();
+  await dialog().getByRole("button", { name: "Validate and start" }).click();
   // The server of this test has no limit on its log, and says so before.
   await page.getByTestId("needed").getByText("max_slot_wal_keep_size").first().waitFor();
   assert.deepEqual(await looks(page, "[role=dialog]"), []);
-  await dialog().getByRole("button", { name: "Start as it is" }).click();
+  await dialog().getByRole("button", { name: "Start anyway" }).click();
   await page.getByTestId("copying").waitFor();
   await answers("SELECT count(*), sum(total) FROM orders", "300|56437.50", "warehouse");
   await answers("SELECT full_name, photo FROM customers WHERE id = 1", "<b>Ann</b>|\\x00ff10", "warehouse");
@@ -107,11 +107,11 @@ async function arrives(title, table, rows, url) {
   await begin(title);
   const from = dialog().getByRole("group", { name: "Read from" });
   await fill(from, "shop");
-  await from.getByRole("button", { name: "List the tables" }).click();
+  await from.getByRole("button", { name: "List tables" }).click();
   await from.getByRole("option", { name: new RegExp(`^${table}`) }).click();
   if (url) await dialog().getByRole("group", { name: "Write to" }).getByRole("textbox").fill(url);
-  await dialog().getByRole("button", { name: "Check and start" }).click();
-  await dialog().getByRole("button", { name: "Start as it is" }).click();
+  await dialog().getByRole("button", { name: "Validate and start" }).click();
+  await dialog().getByRole("button", { name: "Start anyway" }).click();
   const seen = () => rows().map((row) => [row.table, row.operation, row.payload?.city]);
   const copied = ["Bonn", "Köln"].map((city) => [table, "snapshot", city]);
   await becomes(node, seen, copied);
@@ -125,17 +125,17 @@ test("rows and their changes arrive in a file", () =>
 test("rows and their changes arrive at a web service", async () => {
   const taken = [];
   const service = await takingService((body) => taken.push(JSON.parse(body)));
-  await arrives("Database → web service", "letters", () => taken, service.url);
+  await arrives("Database → HTTP API", "letters", () => taken, service.url);
   service.close();
 });
 
 test("one table is copied again after a question", async () => {
   server.sql("DELETE FROM orders", "warehouse");
   await open(page, "/workflows/database-to-database");
-  await page.getByRole("button", { name: "Copy the tables again" }).click();
-  await dialog().getByLabel("Which tables").selectOption("public.orders");
+  await page.getByRole("button", { name: "Re-snapshot tables" }).click();
+  await dialog().getByLabel("Tables to snapshot").selectOption("public.orders");
   assert.deepEqual(await looks(page, "[role=dialog]"), []);
-  await dialog().getByRole("button", { name: "Copy again" }).click();
+  await dialog().getByRole("button", { name: "Re-snapshot" }).click();
   await dialog().waitFor({ state: "hidden" });
   await answers("SELECT count(*) FROM orders", "10", "warehouse");
 });
@@ -145,9 +145,9 @@ test("what a server lacks is said before the start, and its statements mend it",
   await ask(page, "POST", "/api/sources", source("guests", ["public.customers"], "guest"));
   await open(page, "/sources/guests");
   const statements = async () => {
-    await page.getByRole("button", { name: "Test the connection" }).click();
-    const found = page.getByRole("region", { name: "Needed before it can start" });
-    await found.or(page.getByText("It works")).first().waitFor();
+    await page.getByRole("button", { name: "Test connection" }).click();
+    const found = page.getByRole("region", { name: "Required before starting" });
+    await found.or(page.getByText("Connection succeeded")).first().waitFor();
     return found
       .locator("code + button")
       .evaluateAll((all) => all.map((each) => each.previousSibling.textContent));
@@ -165,14 +165,14 @@ test("what stands in the configuration stays, and what is not on the server is m
   const typed = ["customers", "public.gone", "crm.*"];
   await ask(page, "POST", "/api/sources", source("typed", typed));
   await open(page, "/sources/typed");
-  await page.getByRole("button", { name: "List the tables" }).click();
+  await page.getByRole("button", { name: "List tables" }).click();
   await page.getByRole("listbox").waitFor();
-  const gone = page.getByRole("listitem").filter({ hasText: "not on the server" });
+  const gone = page.getByRole("listitem").filter({ hasText: "not found on server" });
   assert.match(await gone.textContent(), /^public\.gone/);
   const ticked = page.getByRole("listbox").getByRole("option", { selected: true });
   assert.deepEqual(
-    (await ticked.allTextContents()).map((each) => each.split(/about|with|\d/)[0]),
-    ["All of crm", "visits", "customers"],
+    (await ticked.allTextContents()).map((each) => each.split(/about|included|\d/)[0]),
+    ["All tables in crm", "visits", "customers"],
   );
   await page.getByRole("option", { name: /^orders/ }).click();
   await page.getByRole("button", { name: "Save" }).click();
@@ -185,7 +185,7 @@ test("a server that does not answer is quoted", async () => {
   const away = source("away", ["public.orders"]);
   await ask(page, "POST", "/api/sources", { ...away, config: { ...away.config, dbname: "nowhere" } });
   await open(page, "/sources/away");
-  await page.getByRole("button", { name: "List the tables" }).click();
+  await page.getByRole("button", { name: "List tables" }).click();
   await page
     .getByRole("alert")
     .getByText(/nowhere/)
@@ -198,15 +198,15 @@ test("columns are matched by name and by spelling, and what may not fit is marke
   const config = { host: "127.0.0.1", port: server.port, user: "postgres", dbname: "warehouse" };
   await ask(page, "POST", "/api/sinks", { id: "sales", type: "postgres", config: { ...config, table: "x" } });
   await open(page, "/sinks/sales");
-  await page.getByRole("button", { name: "Choose a table" }).click();
+  await page.getByRole("button", { name: "Select table" }).click();
   await page.getByRole("option", { name: /^sales/ }).click();
   await page.getByLabel("Source", { exact: true }).selectOption("typed");
-  await page.getByLabel("Table there").selectOption("public.orders");
-  await page.getByRole("button", { name: "Propose" }).click();
-  const target = (column) => page.getByLabel(`Target column of ${column}`);
+  await page.getByLabel("Source table").selectOption("public.orders");
+  await page.getByRole("button", { name: "Suggest mapping" }).click();
+  const target = (column) => page.getByLabel(`Target column for ${column}`);
   await target("id").waitFor();
   assert.equal(await target("customerId").inputValue(), "customer_id");
-  await page.getByText("numeric(12,2) into integer").waitFor();
+  await page.getByText("numeric(12,2) to integer").waitFor();
   await target("total").selectOption("");
   assert.deepEqual(await looks(page), []);
   await page.getByRole("button", { name: "Save" }).click();
@@ -226,7 +226,7 @@ test("a sink that goes by names is compared with the table that is read", async 
   await open(page, "/sinks/lite");
   await page.getByLabel("Source", { exact: true }).selectOption("typed");
   await page.getByRole("button", { name: "Compare" }).click();
-  await page.getByText("The target table is not there yet").waitFor();
+  await page.getByText("The target table does not exist yet").waitFor();
   assert.deepEqual(await looks(page), []);
 });
 
@@ -237,13 +237,13 @@ test(`of ${MANY} tables only what is seen is drawn, and one is found at once`, a
   const many = source("many", ["public.t_1"]);
   await ask(page, "POST", "/api/sources", { ...many, config: { ...many.config, dbname: "many" } });
   await open(page, "/sources/many");
-  await page.getByRole("button", { name: "List the tables" }).click();
+  await page.getByRole("button", { name: "List tables" }).click();
   await page.getByText("5,000 tables").first().waitFor({ timeout: 30_000 });
   assert.ok((await page.getByRole("listbox").getByRole("option").count()) < 60);
   await page.getByLabel("Search tables").fill("t_4999");
   await page.getByText("1 of 5,000 tables").waitFor();
   await page.getByRole("option", { name: /^t_4999/ }).click();
-  await page.getByRole("button", { name: "Take out public.t_4999" }).waitFor();
+  await page.getByRole("button", { name: "Remove public.t_4999" }).waitFor();
   // The last one is reached by keyboard, though it was not drawn before.
   await page.getByLabel("Search tables").fill("");
   await page.getByText("5,000 tables").first().waitFor();

@@ -47,7 +47,7 @@ test("D5: a message that was only tried is marked as such, and is seen in no run
   await live.getByText("Listening").waitFor();
   await open(page, "/workflows/notes/edit?node=mark");
   await page.locator("[data-origin=madeUp]").waitFor();
-  await button("Change the message").click();
+  await button("Edit message").click();
   await page.getByRole("textbox", { name: "Message", exact: true }).fill('{"only": "tried"}');
   await page.locator("[data-origin=pinned]").waitFor();
   await page.getByRole("row", { name: /only.*"tried"/ }).waitFor();
@@ -78,11 +78,11 @@ test("D8: a value of the wrong type is found without a run, and leads to its fie
 test("D20: a graph of 500 nodes opens, is searched, and is changed", async () => {
   await ask(page, "POST", "/api/workflows/import", bundle());
   await page.goto("/workflows/big/edit?node=keep-0-0");
-  await page.getByLabel("Name of the node").waitFor({ timeout: 60_000 });
+  await page.getByLabel("Step name").waitFor({ timeout: 60_000 });
   await page.keyboard.press("Escape");
   await hasFocus(page, '[data-id="keep-0-0"]');
   await page.keyboard.press("c");
-  await page.getByRole("combobox", { name: "Where does keep-0-0 lead to?" }).fill("out-13");
+  await page.getByRole("combobox", { name: "Connect keep-0-0 to" }).fill("out-13");
   await page.getByRole("option", { name: /^out-13/ }).waitFor();
   assert.equal(await page.getByRole("option").count(), 1);
   const kept = page.waitForResponse(
@@ -107,14 +107,14 @@ test("what comes behind a node that is out of view is asked in view", async () =
   const at = await first.boundingBox();
   assert.ok(at.x + at.width < x);
   await page.keyboard.press("c");
-  const asked = page.getByRole("combobox", { name: "Where does keep-0-0 lead to?" });
+  const asked = page.getByRole("combobox", { name: "Connect keep-0-0 to" });
   await asked.waitFor();
   assert.ok((await asked.boundingBox()).x >= x);
 });
 
 test("D20: from afar few nodes are in the page, and each is reached by pointer, by keys and by a frame", async () => {
   await open(page, "/workflows/big/edit");
-  await page.getByRole("button", { name: "Show all" }).click();
+  await page.getByRole("button", { name: "Fit view" }).click();
   await page.locator(".canvas[data-sketch]").waitFor();
   const nodes = page.locator(".react-flow__node");
   const { x, y, width, height } = await page.locator(".sketch path").last().boundingBox();
@@ -127,7 +127,7 @@ test("D20: from afar few nodes are in the page, and each is reached by pointer, 
   await page.mouse.move(x + width / 2, y + height / 2);
   const id = await middle.getAttribute("data-id");
   await page.locator(`[data-id="${id}"]`).click();
-  assert.equal(await page.getByLabel("Name of the node").inputValue(), id);
+  assert.equal(await page.getByLabel("Step name").inputValue(), id);
   await page.keyboard.press("Escape");
   await hasFocus(page, `[data-id="${id}"]`);
   for (let step = 0; step < 10; step += 1) await page.keyboard.press("ArrowRight");
@@ -136,7 +136,7 @@ test("D20: from afar few nodes are in the page, and each is reached by pointer, 
   await page.keyboard.press("e");
   await hasFocus(page, `[data-id="${far}-${next}"]`);
 
-  await page.getByRole("button", { name: "Show all" }).click();
+  await page.getByRole("button", { name: "Fit view" }).click();
   await page.keyboard.down("Shift");
   await page.mouse.move(x - 10, y - 10);
   await page.mouse.down();

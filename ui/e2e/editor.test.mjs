@@ -42,7 +42,7 @@ test("the same by keyboard alone", async () => {
 
 test("what a node makes of a message stands beside its settings, with what it changes marked (B3, D5, D7)", async () => {
   await open(page, "/workflows/workflow/edit?node=mapping");
-  await page.getByText("made up").waitFor();
+  await page.getByText("mock data").waitFor();
   await page.getByLabel("Value").fill("source.item");
   await page.locator('tr[data-kind="added"]', { hasText: /seen.*"book"/ }).waitFor();
   await page.getByRole("textbox", { name: "Name", exact: true }).fill("item");
@@ -58,7 +58,7 @@ test("a wire that cannot be is refused while it is drawn, with its reason (B2)",
   await page.mouse.move(from.x + 5, from.y + 5);
   await page.mouse.down();
   await page.mouse.move(to.x + 100, to.y + 30, { steps: 8 });
-  await page.getByText("messages enter at a source; nothing comes before it").waitFor();
+  await page.getByText("a source cannot have inputs").waitFor();
   await page.mouse.up();
   assert.equal(await page.locator(".react-flow__edge").count(), 2);
 });
@@ -75,7 +75,7 @@ test("what is done is undone and redone, copied and pasted as JSON, and never lo
   await box("mapping-2").waitFor({ state: "detached" });
   await page.keyboard.press("Control+y");
   await box("mapping-2").waitFor();
-  await page.getByText("1 change not live").waitFor();
+  await page.getByText("1 unpublished change").waitFor();
   await page.getByText(/draft saved/).waitFor();
   await page.reload();
   await box("mapping-2").waitFor();
@@ -86,7 +86,7 @@ test("a guarantee that a sink does not give is refused at its edge, with the rea
   await open(page, "/workflows/workflow/edit?settings=true");
   await page.getByLabel("repeats").selectOption("idempotent");
   await page.locator("[data-refused]", { hasText: "at least once" }).waitFor();
-  await page.getByRole("button", { name: /things? to mend/ }).click();
+  await page.getByRole("button", { name: /^\d+ errors?$/ }).click();
   await page
     .getByText(/less than the required/)
     .first()
@@ -108,12 +108,12 @@ test("two edit one workflow: the second is told who was faster, sees both change
   await other.getByRole("button", { name: "Publish", exact: true }).click();
   await other.getByRole("dialog").getByRole("button", { name: "Publish", exact: true }).click();
   await other.getByRole("dialog").waitFor({ state: "hidden" });
-  await page.getByText("mara has published v2 since you began").waitFor();
+  await page.getByText("mara published v2 after you started editing").waitFor();
   await button("Publish").click();
   await page.getByTestId("conflict").getByText('"seen": "mara"').waitFor();
   await page.getByTestId("conflict").getByText('"seen": "mine"').waitFor();
   assert.match(JSON.stringify(await ask(page, "GET", "/api/workflows/workflow-2")), /"mara"/);
-  await button("Save mine over it").click();
+  await button("Overwrite with mine").click();
   await page.getByRole("dialog").waitFor({ state: "hidden" });
   assert.match(JSON.stringify(await ask(page, "GET", "/api/workflows/workflow-2")), /"mine"/);
   await other.context().close();
@@ -126,7 +126,7 @@ test("what two have changed in different places is put together", async () => {
   bundle.workflow.max_retries = 7;
   await ask(page, "POST", "/api/workflows/import?replace=true", bundle);
   await button("Publish").click();
-  await button("Put both together").click();
+  await button("Merge changes").click();
   const dialog = page.getByRole("dialog");
   await dialog.getByText("mapping").first().waitFor();
   await dialog.getByRole("button", { name: "Publish", exact: true }).click();
@@ -184,7 +184,7 @@ test("a viewer looks and changes nothing, and is told why", async () => {
   await logIn(viewer, "vera", PASSWORD);
   await viewer.getByRole("heading", { name: "Dashboard", level: 1 }).waitFor();
   await open(viewer, "/workflows/workflow-2/edit?node=mapping");
-  await viewer.getByText("that needs role Editor").waitFor();
+  await viewer.getByText("Editing requires the Editor role").waitFor();
   assert.equal(await viewer.getByLabel("Value").isDisabled(), true);
   assert.equal(await viewer.getByRole("button", { name: "Publish", exact: true }).count(), 0);
   await viewer.context().close();
@@ -192,7 +192,7 @@ test("a viewer looks and changes nothing, and is told why", async () => {
 
 test("a program is completed while it is typed, and what does not go with it is said", async () => {
   await open(page, "/workflows/workflow/edit?node=mapping");
-  await page.getByText("made up").waitFor();
+  await page.getByText("mock data").waitFor();
   const program = page.getByRole("combobox", { name: "vrl" });
   await program.click();
   await page.keyboard.type(".loud = upc");
@@ -217,10 +217,10 @@ test("workflows built from scratch get paths and files of their own, derived fro
     ["Shop clicks", "shop-clicks"],
   ]) {
     await open(page, "/workflows");
-    await button("New workflow").click();
+    await button("Create workflow").click();
     await page.getByRole("menuitem", { name: "From scratch" }).click();
     await option(/^Webhook/).click();
-    await page.getByRole("button", { name: "Add behind webhook" }).click();
+    await page.getByRole("button", { name: "Add after webhook" }).click();
     await option(/^File/).click();
     await page
       .getByText(/data\/workflow-\d+\.ndjson/)

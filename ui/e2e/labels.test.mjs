@@ -47,7 +47,7 @@ const tagsOf = async (path) => (await ask(page, "GET", path)).tags ?? [];
 test("a workflow is tagged by keyboard, and its tag leads to all that bear it", async () => {
   await open(page, "/workflows/orders");
   await page.getByRole("button", { name: "Edit tags" }).press("Enter");
-  const dialog = page.getByRole("dialog", { name: "Tags of orders" });
+  const dialog = page.getByRole("dialog", { name: "Tags for orders" });
   await dialog.getByLabel("Tags", { exact: true }).fill("billing");
   await page.keyboard.press("Enter");
   await dialog.getByRole("button", { name: "Save" }).press("Enter");
@@ -63,31 +63,31 @@ test("D16: several sinks are tagged at once; one that is tagged so already is sk
   for (const names of [[1], [1, 2]]) {
     for (const at of names) await tick(at);
     await page.getByRole("button", { name: "Tags", exact: true }).click();
-    const dialog = page.getByRole("dialog", { name: `Tags of ${names.length} sink` });
-    await dialog.getByLabel("Add these").fill("eu");
+    const dialog = page.getByRole("dialog", { name: `Tags for ${names.length} sink` });
+    await dialog.getByLabel("Tags to add").fill("eu");
     await page.keyboard.press("Enter");
-    await dialog.getByRole("button", { name: "Change tags" }).click();
+    await dialog.getByRole("button", { name: "Update tags" }).click();
     await report()
-      .getByText(`Change tags: 1 done, ${names.length - 1} skipped, 0 failed`)
+      .getByText(`Update tags: 1 succeeded, ${names.length - 1} skipped, 0 failed`)
       .waitFor();
   }
   await report()
-    .getByText(`1 skipped (tagged so already): ${nameOf(1)}`)
+    .getByText(`1 skipped (tags already up to date): ${nameOf(1)}`)
     .waitFor();
   assert.deepEqual(await tagsOf(`/api/sinks/${nameOf(2)}`), ["eu"]);
 });
 
 test("a favourite is kept, and a list is narrowed to it; what matches nothing can be cleared", async () => {
   await open(page, "/sinks");
-  const star = page.getByRole("button", { name: `Favourite: ${nameOf(3)}` });
+  const star = page.getByRole("button", { name: `Favorite: ${nameOf(3)}` });
   await star.press("Enter");
-  await page.getByRole("button", { name: `Favourite: ${nameOf(3)}`, pressed: true }).waitFor();
+  await page.getByRole("button", { name: `Favorite: ${nameOf(3)}`, pressed: true }).waitFor();
   await open(page, "/sinks?favourite=true");
   await row(nameOf(3)).waitFor();
   assert.equal(await row(/sink-/).count(), 1);
   await open(page, "/sinks?favourite=true&tag=eu");
-  await page.getByText(`None of ${COUNT} matches`).waitFor();
-  await page.getByRole("button", { name: "Clear the filter" }).last().click();
+  await page.getByText(`No results (${COUNT} total)`).waitFor();
+  await page.getByRole("button", { name: "Clear filters" }).last().click();
   await row(nameOf(1)).waitFor();
   assert.equal(await row(/sink-/).count(), COUNT);
 });
@@ -97,7 +97,7 @@ test("sinks are chosen by their kind, workflows by whether they run", async () =
   await row(nameOf(0)).waitFor();
   assert.equal(await row(/sink-/).count(), 1);
   await open(page, "/workflows?active=true");
-  await page.getByText("None of 1 matches").waitFor();
+  await page.getByText("No results (1 total)").waitFor();
 });
 
 test("tags, stars and filters can be used by everybody, in every light and width", async () => {
@@ -108,15 +108,15 @@ test("tags, stars and filters can be used by everybody, in every light and width
 
 test("D16: all that match are deleted, except the one that a workflow uses", async () => {
   await open(page, "/sinks?search=sink");
-  await page.getByRole("checkbox", { name: `Select the ${COUNT} here` }).click();
+  await page.getByRole("checkbox", { name: `Select all ${COUNT} on this page` }).click();
   await page.getByRole("button", { name: "Delete", exact: true }).click();
   const dialog = page.getByRole("dialog", { name: `Delete ${COUNT} sinks?` });
   await dialog.getByRole("button", { name: "Delete" }).click();
   await report()
-    .getByText(`Delete: ${COUNT - 1} done, 1 skipped, 0 failed`)
+    .getByText(`Delete: ${COUNT - 1} succeeded, 1 skipped, 0 failed`)
     .waitFor();
   await report()
-    .getByText(`1 skipped (a workflow uses it): ${nameOf(0)}`)
+    .getByText(`1 skipped (used by a workflow): ${nameOf(0)}`)
     .waitFor();
   assert.equal((await ask(page, "GET", "/api/sinks?limit=1")).total, 1);
 });

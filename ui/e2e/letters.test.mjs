@@ -63,9 +63,9 @@ test("D13: one is mended in five interactions, and only the bytes that were chan
   await page.locator(".cm-focused").waitFor();
   await page.keyboard.press("ArrowRight");
   await by.type('"total":12.50,');
-  await page.getByText("Still JSON").waitFor();
-  await by.click(page.getByRole("button", { name: "Replay with these changes" }));
-  await page.getByText("is on its way again").waitFor();
+  await page.getByText("✓ Valid JSON").waitFor();
+  await by.click(page.getByRole("button", { name: "Replay with changes" }));
+  await page.getByText("queued for replay").waitFor();
   assert.ok(by.count() <= 5, `${by.count()} interactions`);
   assert.equal(await taken(1), body.replace("{", '{"total":12.50,'));
   await until(page, "payments", (status) => status.dead_letters === 0);
@@ -80,13 +80,13 @@ test("one that fails again says what it was before, and what was changed", async
   await page.locator(".cm-focused").waitFor();
   await page.keyboard.press("ArrowRight");
   await page.keyboard.type('"total":-1,');
-  await page.getByRole("button", { name: "Replay with these changes" }).click();
-  await page.getByText("is on its way again").waitFor();
+  await page.getByRole("button", { name: "Replay with changes" }).click();
+  await page.getByText("queued for replay").waitFor();
   await until(page, "payments", (status) => status.dead_letters === 2);
   await open(page, "/dead-letters?workflow=payments");
   await page.getByText("failed again", { exact: true }).waitFor();
   await letters.last().click();
-  const earlier = page.getByRole("region", { name: "What happened before" });
+  const earlier = page.getByRole("region", { name: "Previous attempts" });
   await earlier.getByText(/answered with/).waitFor();
   await earlier.getByText('"total": -1,').waitFor();
 });
@@ -101,7 +101,7 @@ test("a cause is replayed as a whole in four interactions, and what came of it i
   await by.click(page.getByRole("button", { name: new RegExp(`^Replay: .*${MISSING}`) }));
   await by.click(page.getByRole("dialog").getByRole("button", { name: "Replay", exact: true }));
   await page
-    .getByText(/is done/)
+    .getByText(/Replay of dead letters in payments completed/)
     .first()
     .waitFor();
   assert.ok(by.count() <= 4, `${by.count()} interactions`);
@@ -113,16 +113,16 @@ test("D16: a job is found again after a reload, and its cancel says what is done
   await open(page, "/dead-letters?workflow=payments");
   await page.getByRole("button", { name: /^Replay all \d+ matching/ }).click();
   const dialog = page.getByRole("dialog");
-  await dialog.getByLabel("How fast").selectOption("1");
+  await dialog.getByLabel("Rate limit").selectOption("1");
   await dialog.getByRole("button", { name: "Replay", exact: true }).click();
-  await page.getByText("Replaying dead letters of payments").waitFor();
+  await page.getByText("Replaying dead letters in payments").waitFor();
   await page.reload();
   await settled(page);
-  await page.getByText("Replaying dead letters of payments").waitFor();
-  await page.getByRole("button", { name: "Cancel the replay of payments" }).click();
-  await page.getByText(/was cancelled/).waitFor();
+  await page.getByText("Replaying dead letters in payments").waitFor();
+  await page.getByRole("button", { name: "Cancel replay for payments" }).click();
+  await page.getByText(/was canceled/).waitFor();
   await page
-    .getByText(/\d+ replayed.*left as they were/)
+    .getByText(/\d+ replayed.*not processed/)
     .first()
     .waitFor();
 });
@@ -134,8 +134,8 @@ test("D16: all that match are discarded only when the workflow's name was typed"
   await dialog.getByText("never delivered").waitFor();
   const submit = dialog.getByRole("button", { name: "Discard", exact: true });
   await submit.click();
-  await dialog.getByText("This is not the name.").waitFor();
-  await dialog.getByLabel("Type payments to go on").fill("payments");
+  await dialog.getByText("The name does not match.").waitFor();
+  await dialog.getByLabel("Type payments to confirm").fill("payments");
   await submit.click();
   await until(page, "payments", (status) => status.dead_letters === 0);
   await page.getByText("No open dead letters").waitFor();
@@ -152,16 +152,16 @@ test("D14: a large message is shown and changed piece by piece", async () => {
   const editor = page.locator(".cm-content");
   await editor.waitFor();
   assert.ok((await editor.textContent()).length <= 64 * 1024);
-  const next = page.getByRole("button", { name: "Next piece" });
+  const next = page.getByRole("button", { name: "Next part" });
   while (await next.isEnabled()) await next.click();
   await editor.press("Control+End");
   await page.keyboard.press("ArrowLeft");
   await page.keyboard.press("ArrowLeft");
   await page.keyboard.type("0");
-  await page.getByText("Still JSON").waitFor();
+  await page.getByText("✓ Valid JSON").waitFor();
   service.strict = false;
   const before = service.taken.length;
-  await page.getByRole("button", { name: "Replay with these changes" }).click();
+  await page.getByRole("button", { name: "Replay with changes" }).click();
   assert.equal(await taken(before + 1), body.replace("9007199254740993", "90071992547409930"));
   await until(page, "payments", (status) => status.dead_letters === 0);
 });
@@ -178,7 +178,7 @@ test("one click leads from a dead letter to its way through the workflow, anothe
     await letter.getByRole("link", { name: "Payments → ledger" }).getAttribute("href"),
     "/sinks/payments-ledger",
   );
-  await letter.getByRole("link", { name: "Follow it through the workflow" }).click();
+  await letter.getByRole("link", { name: "Trace through workflow" }).click();
   await page.waitForURL(/\/workflows\/payments\?journey=.+/);
   const journey = page.getByTestId("journey");
   await journey.locator('[data-sink="payments-ledger"][data-delivery="dead"]').waitFor();
@@ -195,10 +195,10 @@ test("who may only look sees why, not what, and which role it needs to mend", as
     .getByRole("link", { name: /^Dead letter .+\/\d+/ })
     .first()
     .click();
-  await viewer.getByText("What stands in messages is shown to Editors.").waitFor();
+  await viewer.getByText("Only Editors can view message contents.").waitFor();
   await viewer.keyboard.press("Escape");
   const replay = viewer.getByRole("button", { name: /^Replay all/ });
   await replay.hover();
-  await viewer.getByText("needs role Editor").waitFor();
+  await viewer.getByText("Requires the Editor role").waitFor();
   await viewer.context().close();
 });

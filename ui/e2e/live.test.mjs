@@ -54,8 +54,8 @@ test("a sink that refuses is named within two clicks from the dashboard", async 
   const headline = page.getByTestId("headline");
   await headline.getByText("orders-http").first().waitFor();
   await headline.getByText("Connection refused").first().waitFor();
-  await headline.getByRole("button", { name: "Show in the graph" }).click();
-  await panel().getByText("Fails since").waitFor();
+  await headline.getByRole("button", { name: "Show in graph" }).click();
+  await panel().getByText("Failing since").waitFor();
 });
 
 test("a message that is sent is seen on the edge that it takes, digit by digit (D13)", async () => {
@@ -103,7 +103,7 @@ test("what a version has changed is one click from the list of changes, and roll
     [etag, document],
   );
   await open(page, "/workflows/orders");
-  await page.getByRole("link", { name: "What v2 changed" }).first().click();
+  await page.getByRole("link", { name: "View changes in v2" }).first().click();
   await page.getByRole("button", { name: "Roll back to v1" }).click();
   await page.getByRole("dialog").getByRole("button", { name: "Roll back" }).click();
   await page.getByText("Rolled back to v1").waitFor();
@@ -124,7 +124,7 @@ test("nothing that axe finds, light and dark, wide and narrow; narrow shows a ta
     }
   }
   assert.deepEqual(wrong, []);
-  await page.getByRole("table", { name: "Nodes" }).waitFor();
+  await page.getByRole("table", { name: "Steps" }).waitFor();
   await page.getByRole("button", { name: "Stop orders" }).click();
   await page.getByRole("dialog").getByRole("button", { name: "Stop" }).click();
   await until(page, "orders", (status) => status.state === "stopped");

@@ -30,7 +30,7 @@ after(async () => {
 });
 
 const rows = (kind) => page.getByTestId("timeline").locator(`li[data-kind="${kind}"]`);
-const lookAt = (kind) => rows(kind).getByRole("button", { name: /^Look at/ });
+const lookAt = (kind) => rows(kind).getByRole("button", { name: /^Inspect/ });
 
 /** When something began, as the page says it. */
 async function begun(kind) {
@@ -64,28 +64,28 @@ test("the night is told once and as a whole: an outage, a restart, a node that i
 test("the outage says which sink, since when, and how many waited", async () => {
   const { workflow, waited, fromMs } = book.outage;
   const said = await rows("sink_away").innerText();
-  assert.match(said, new RegExp(`Sink ${nameOf(workflow)} of ${workflow} took nothing for \\d+ s`));
-  assert.match(said, new RegExp(`, up to ${waited} messages waited: `));
-  assert.match(said, /Over since/);
+  assert.match(said, new RegExp(`Sink ${nameOf(workflow)} in ${workflow}: Unreachable for \\d+ s\\. \\S`));
+  assert.match(said, new RegExp(`Peak backlog: ${waited} messages\\.`));
+  assert.match(said, /Resolved at/);
   isAbout(await begun("sink_away"), fromMs, "the outage");
 });
 
 test("the restart says which node, and that it is back", async () => {
   const { node, untilMs } = book.restart;
   const said = await rows("node_away").innerText();
-  assert.match(said, new RegExp(`Node ${node} was away for (\\d+ s|a moment): it was killed`));
-  assert.match(said, /Back since/);
+  assert.match(said, new RegExp(`Node ${node} down for (\\d+ s|less than 1 s): killed`));
+  assert.match(said, /Back online at/);
   isAbout(await ended("node_away"), untilMs, "the return");
 });
 
 test("the takeover says who took what from whom, and the node that is gone is named first of all", async () => {
   const { workflow, from, to, fromMs, untilMs } = book.takeover;
-  await rows("workflow_taken_over").getByText(`${to} took ${workflow} over from ${from}`).waitFor();
+  await rows("workflow_taken_over").getByText(`${workflow} failed over from ${from} to ${to}`).waitFor();
   isAbout(await begun("workflow_taken_over"), untilMs, "the takeover");
-  assert.match(await rows("alert").innerText(), new RegExp(`until now: node ${from} is not heard of`));
+  assert.match(await rows("alert").innerText(), new RegExp(`\\(ongoing\\): node ${from} is not heard of`));
   isAbout(await begun("alert"), fromMs, "the loss");
-  await page.getByTestId("quorum").getByText(`${from} does not answer. 2 of 3 nodes`).waitFor();
-  await page.getByText(`What only ${from} has seen is missing`).waitFor();
+  await page.getByTestId("quorum").getByText(`${from} is unreachable. 2 of 3 nodes`).waitFor();
+  await page.getByText(`Events from ${from} are missing`).waitFor();
 });
 
 test("every message came in, was delivered once, and is counted", async () => {
@@ -95,7 +95,7 @@ test("every message came in, was delivered once, and is counted", async () => {
       Array.from({ length: sent }, (_, at) => at + 1),
       id,
     );
-  await page.locator('[data-number="Waiting"]').getByText("0", { exact: true }).waitFor();
+  await page.locator('[data-number="Backlog"]').getByText("0", { exact: true }).waitFor();
   const { workflow, waited } = book.outage;
   const fromMs = Date.now() - 3_600_000;
   const { whole } = await ask(page, "GET", `/api/history?workflow=${workflow}&from_ms=${fromMs}`);
@@ -119,24 +119,24 @@ test("one click leads from each event to its minute: log lines, and the messages
   };
   for (const [kind, workflow] of Object.entries(links)) {
     await lookAt(kind).click();
-    await moment.getByRole("link", { name: "Log lines of that minute" }).waitFor();
-    const messages = moment.getByRole("link", { name: /^Messages of/ });
+    await moment.getByRole("link", { name: "View logs for this minute" }).waitFor();
+    const messages = moment.getByRole("link", { name: /^View messages in/ });
     assert.deepEqual(
       await messages.allInnerTexts(),
-      workflow ? [`Messages of ${workflow} in that minute`] : [],
+      workflow ? [`View messages in ${workflow} for this minute`] : [],
     );
   }
   assert.deepEqual(await looks(page), []);
-  await moment.getByRole("link", { name: /^Messages of/ }).click();
+  await moment.getByRole("link", { name: /^View messages in/ }).click();
   // They were delivered, and this workflow keeps none: the page says so, and how it would.
-  await page.getByText("Messages are let go of once every sink has them").waitFor();
+  await page.getByText("Delivered messages are not retained").waitFor();
   await page.goBack();
-  await moment.getByRole("link", { name: "Log lines of that minute" }).click();
+  await moment.getByRole("link", { name: "View logs for this minute" }).click();
   await page.getByRole("log").getByText(book.outage.workflow).first().waitFor();
 });
 
 test("all workflows are in order in the morning, those too that rest on another node", async () => {
   await open(page, "/");
-  assert.equal(await page.getByTestId("summary").innerText(), "All 3 workflows are in order.");
-  await page.getByTestId("sentence").getByText("0 wait, none is lost").waitFor();
+  assert.equal(await page.getByTestId("summary").innerText(), "All 3 workflows are healthy.");
+  await page.getByTestId("sentence").getByText("0 waiting, none lost").waitFor();
 });

@@ -26,8 +26,8 @@ async function act(name, action) {
 
 test("a person is added, and can log in", async () => {
   await open(page, "/people");
-  await page.getByRole("button", { name: "Add a person" }).click();
-  await dialog().getByLabel("User name").fill("ann");
+  await page.getByRole("button", { name: "Add user" }).click();
+  await dialog().getByLabel("Username").fill("ann");
   await dialog().getByRole("textbox", { name: "Password" }).fill(PASSWORD);
   await dialog().getByLabel("Role").selectOption("Editor");
   await dialog().getByRole("button", { name: "Add", exact: true }).click();
@@ -41,7 +41,7 @@ test("a person is added, and can log in", async () => {
 
 test("D2: of two that change one person the second is told what the first has done, and nothing is lost", async () => {
   await open(page, "/people");
-  await act("ann", "Change");
+  await act("ann", "Edit");
   const first = await ask(page, "GET", "/api/users/ann");
   await page.evaluate(async (etag) => {
     const me = await (await fetch("/api/me")).json();
@@ -53,10 +53,10 @@ test("D2: of two that change one person the second is told what the first has do
   }, first.etag);
   await dialog().getByLabel("Email").fill("ann@example.org");
   await dialog().getByRole("button", { name: "Save", exact: true }).click();
-  await dialog().getByText("Somebody else has changed this meanwhile").waitFor();
+  await dialog().getByText("Someone else changed this while you were editing").waitFor();
   await dialog().getByRole("cell", { name: "Ann Lee" }).waitFor();
   assert.equal((await ask(page, "GET", "/api/users/ann")).full_name, "Ann Lee");
-  await dialog().getByRole("button", { name: "Save mine over it" }).click();
+  await dialog().getByRole("button", { name: "Overwrite with mine" }).click();
   await dialog().waitFor({ state: "hidden" });
   const now = await ask(page, "GET", "/api/users/ann");
   assert.deepEqual([now.email, now.role], ["ann@example.org", "Editor"]);
@@ -64,21 +64,21 @@ test("D2: of two that change one person the second is told what the first has do
 
 test("removing asks with the focus on Cancel, and the last administrator stays", async () => {
   await open(page, "/people");
-  await act("admin", "Remove");
+  await act("admin", "Delete");
   await page.waitForFunction(() => document.activeElement?.textContent === "Cancel");
-  await dialog().getByRole("button", { name: "Remove" }).click();
+  await dialog().getByRole("button", { name: "Delete" }).click();
   await dialog().getByText("last administrator").first().waitFor();
   await dialog().getByRole("button", { name: "Cancel" }).click();
-  await act("ann", "Remove");
-  await dialog().getByRole("button", { name: "Remove" }).click();
+  await act("ann", "Delete");
+  await dialog().getByRole("button", { name: "Delete" }).click();
   await page.locator('[data-row="ann"]').waitFor({ state: "detached" });
 });
 
 test("an API token is shown once, works, and is refused after it was revoked", async () => {
   await open(page, "/profile");
-  await page.getByRole("button", { name: "New token" }).click();
+  await page.getByRole("button", { name: "Create token" }).click();
   await dialog().getByLabel("Name").fill("reports");
-  await dialog().getByRole("button", { name: "Make token" }).click();
+  await dialog().getByRole("button", { name: "Generate token" }).click();
   const token = await dialog().getByLabel("Token").inputValue();
   assert.match(token, /^hmd_/);
   const headers = { Authorization: `Bearer ${token}` };
@@ -99,19 +99,19 @@ test("a token for parts of the platform opens those, and one session is ended al
   await other.getByRole("heading", { name: "Dashboard", level: 1 }).waitFor();
   await open(page, "/profile");
   await page
-    .getByRole("button", { name: /^End the session/ })
+    .getByRole("button", { name: /^End session/ })
     .first()
     .click();
-  await page.getByText("The session has ended").waitFor();
+  await page.getByText("Session ended").waitFor();
   await other.reload();
   await other.getByRole("heading", { name: "Log in" }).waitFor();
   await other.context().close();
-  await page.getByRole("button", { name: "New token" }).click();
+  await page.getByRole("button", { name: "Create token" }).click();
   await dialog().getByLabel("Name").fill("wallboard");
-  await dialog().getByRole("combobox", { name: "For" }).click();
+  await dialog().getByRole("combobox", { name: "Scopes" }).click();
   await page.getByRole("option", { name: "Overview" }).click();
   await page.keyboard.press("Escape");
-  await dialog().getByRole("button", { name: "Make token" }).click();
+  await dialog().getByRole("button", { name: "Generate token" }).click();
   const headers = { Authorization: `Bearer ${await dialog().getByLabel("Token").inputValue()}` };
   await dialog().getByRole("button", { name: "I have copied it" }).click();
   assert.equal((await fetch(`${node.origin}/api/overview`, { headers })).status, 200);
@@ -124,10 +124,10 @@ test("a new password ends other sessions and keeps this one", async () => {
   await logIn(other, "admin");
   await other.getByRole("heading", { name: "Dashboard", level: 1 }).waitFor();
   await open(page, "/profile");
-  await page.getByLabel("Present password").fill(PASSWORD);
+  await page.getByLabel("Current password").fill(PASSWORD);
   await page.getByLabel("New password").fill(`${PASSWORD} 2`);
   await page.getByRole("button", { name: "Change password" }).click();
-  await page.getByText("Your password is changed").waitFor();
+  await page.getByText("Password changed").waitFor();
   await other.reload();
   await other.getByRole("heading", { name: "Log in" }).waitFor();
   await other.context().close();
@@ -146,20 +146,20 @@ test("D12, D13: a setting keeps all digits of its number, and a secret is never 
   await dialog().getByLabel("Name").fill("mail.password");
   await dialog().getByLabel("Value", { exact: true }).fill("swordfish-42");
   await dialog().getByRole("button", { name: "Save" }).click();
-  await page.locator('[data-row="mail.password"]', { hasText: "secret, set" }).waitFor();
+  await page.locator('[data-row="mail.password"]', { hasText: "secret (hidden)" }).waitFor();
   await page.reload();
   await page.getByRole("button", { name: "Replace mail.password" }).click();
-  await dialog().getByText("The present one is never shown").waitFor();
+  await dialog().getByText("The current value is never shown").waitFor();
   assert.equal((await page.content()).includes("swordfish-42"), false);
   await dialog().getByRole("button", { name: "Save" }).click();
-  await dialog().getByText("The new value is missing").waitFor();
+  await dialog().getByText("Enter a new value").waitFor();
 });
 
 test("Ctrl+K finds a page, and Enter goes there", async () => {
   await open(page, "/profile");
   await page.keyboard.press("Control+k");
   await page.getByRole("dialog").waitFor();
-  await page.keyboard.type("peop");
+  await page.keyboard.type("user");
   await page.keyboard.press("Enter");
-  await page.getByRole("heading", { name: "People", level: 1 }).waitFor();
+  await page.getByRole("heading", { name: "Users", level: 1 }).waitFor();
 });

@@ -25,9 +25,9 @@ const menu = shown("menu");
 const options = shown("listbox");
 
 const setUpFactor = async (page) => {
-  const section = page.getByRole("region", { name: "Second factor" });
-  await section.getByLabel("Your password").fill(PASSWORD);
-  await section.getByRole("button", { name: "Set it up" }).click();
+  const section = page.getByRole("region", { name: "Two-factor authentication" });
+  await section.getByLabel("Confirm your password").fill(PASSWORD);
+  await section.getByRole("button", { name: "Set up" }).click();
   await section.getByRole("img").waitFor();
 };
 
@@ -52,19 +52,19 @@ const all = (letter) => [
 
   ["/workflows"],
   ["/workflows?search=nothing-is-called-so"],
-  ["/workflows", button("New workflow"), menu],
-  ["/workflows", button("New workflow"), item(/All templates/), dialog],
-  ["/workflows", button("New workflow"), item(/Webhook → file/), dialog],
-  ["/workflows", button("New workflow"), item(/Database → database/), dialog],
-  ["/workflows", button("New workflow"), item(/Broker → database/), button("Other settings"), dialog],
-  ["/workflows", button("More for clicks"), menu],
-  ["/workflows", button("More for returns"), item("Delete"), dialog],
+  ["/workflows", button("Create workflow"), menu],
+  ["/workflows", button("Create workflow"), item(/Browse all templates/), dialog],
+  ["/workflows", button("Create workflow"), item(/Webhook → file/), dialog],
+  ["/workflows", button("Create workflow"), item(/Database → database/), dialog],
+  ["/workflows", button("Create workflow"), item(/Broker → database/), button("Other settings"), dialog],
+  ["/workflows", button("More actions for clicks"), menu],
+  ["/workflows", button("More actions for returns"), item("Delete"), dialog],
   ["/workflows", button("Start returns"), dialog],
   ["/workflows", button("Stop clicks"), dialog],
   ["/workflows", tick("Select clicks"), button("Delete", true), dialog],
   ["/workflows", tick("Select clicks"), button("Tags", true), dialog],
   ["/workflows?tag=nobody-has-it&active=true"],
-  ["/workflows", list("Any tag"), options],
+  ["/workflows", list("All tags"), options],
   ["/workflows/import"],
 
   ["/workflows/payments"],
@@ -86,14 +86,14 @@ const all = (letter) => [
   ["/workflows/shipments/edit"],
   ["/workflows/shipments/edit?node=price"],
   ["/workflows/shipments/edit?node=in"],
-  ["/workflows/shipments/edit?node=to-file", button(/^Settings of/)],
+  ["/workflows/shipments/edit?node=to-file", button(/^Settings for/)],
   ["/workflows/shipments/edit?edge=in-price"],
   ["/workflows/shipments/edit?settings=true"],
   ["/workflows/shipments/edit?view=text"],
-  ["/workflows/shipments/edit", button(/1 hint/), dialog],
-  ["/workflows/shipments/edit?node=price", button("Add behind price"), options],
+  ["/workflows/shipments/edit", button(/1 warning/), dialog],
+  ["/workflows/shipments/edit?node=price", button("Add after price"), options],
   ["/workflows/shipments/edit", button("Publish", true), dialog],
-  ["/workflows/clicks/edit?node=real", button(/^More settings/)],
+  ["/workflows/clicks/edit?node=real", button(/^Advanced settings/)],
 
   ["/sources"],
   ["/sources/-new"],
@@ -113,7 +113,7 @@ const all = (letter) => [
   ["/sinks/payments-ledger"],
 
   ["/schemas"],
-  ["/schemas", button("New schema"), dialog],
+  ["/schemas", button("Create schema"), dialog],
   ["/schemas/payment"],
   ["/schemas/payment", button("New version"), dialog],
   ["/schemas/payment", button("Delete", true), dialog],
@@ -144,7 +144,7 @@ const all = (letter) => [
   ),
   ["/profile"],
   ["/profile", setUpFactor],
-  ["/profile", button("New token"), dialog],
+  ["/profile", button("Create token"), dialog],
   ["/profile", button("Revoke deploys"), dialog],
   ["/profile", button("Log out everywhere"), dialog],
 ];

@@ -26,7 +26,7 @@ test("by keyboard a value is replaced in the examples, and a program of one's ow
   await open(page, "/dead-letters");
   await page.getByRole("button", { name: /^Replay: .*422/ }).press("Enter");
   const dialog = page.getByRole("dialog");
-  await dialog.getByRole("combobox", { name: /^Correct each/ }).fill('.by = "{tab}"');
+  await dialog.getByRole("combobox", { name: /^Transform before replay/ }).fill('.by = "{tab}"');
   await dialog.getByRole("button", { name: /^currency / }).press("Enter");
   await page.keyboard.press("Tab");
   await page.keyboard.type("{EUR}");

@@ -15,11 +15,11 @@ const NEEDED = {
   Alerts: "listAlerts",
   Cluster: "getCluster",
   Logs: "listLogs",
-  Audit: "listAudit",
-  People: "listUsers",
+  "Audit log": "listAudit",
+  Users: "listUsers",
   Settings: "listSettings",
 };
-const ADMINISTRATORS = ["Audit", "People", "Settings"];
+const ADMINISTRATORS = ["Audit log", "Users", "Settings"];
 
 let node, browser, admin;
 before(async () => {
@@ -99,7 +99,7 @@ test("who opens the address of a page that they may not see is told the role", a
   const page = await loggedIn("vera");
   for (const path of ["/people", "/settings"]) {
     await open(page, path);
-    await page.getByText("It needs the role Administrator.").waitFor();
+    await page.getByText("You need the Administrator role.").waitFor();
   }
   await page.context().close();
 });
@@ -115,7 +115,7 @@ test("every address of the navigation leads to a page", async () => {
 test("a viewer is told on an empty dashboard who makes the first workflow", async () => {
   const page = await loggedIn("vera");
   await settled(page);
-  await page.getByText("Somebody with the role Editor makes the first one.").waitFor();
-  assert.equal(await page.getByRole("link", { name: "Make the first workflow" }).count(), 0);
+  await page.getByText("Ask a user with the Editor role to create one.").waitFor();
+  assert.equal(await page.getByRole("link", { name: "Create your first workflow" }).count(), 0);
   await page.context().close();
 });

@@ -46,12 +46,12 @@ test("a message that is filtered is no delivery, and the node that did it is nam
   const real = { id: "real", type: "filter", config: { field: "test", operator: "!=", value: "true" } };
   await begin("filtered", { type: "file", config: { filename: "filtered.ndjson" } }, { middle: [real] });
   await open(page, "/workflows/filtered");
-  await button("Send a test message").click();
+  await button("Send test message").click();
   const accepted = page.getByTestId("accepted");
-  await accepted.locator('[data-end="filtered"]', { hasText: "Filtered on purpose by real" }).waitFor();
+  await accepted.locator('[data-end="filtered"]', { hasText: "Filtered out by real" }).waitFor();
   await accepted.locator('[data-sink="filtered-out"][data-delivery="filtered"]').waitFor();
   await page.getByLabel("Test message").fill('{"test": false}');
-  await button("Send a test message").click();
+  await button("Send test message").click();
   await accepted.locator('[data-sink="filtered-out"][data-delivery="delivered"]').waitFor();
   const [sink] = (await ask(page, "GET", "/api/workflows/filtered/status")).sinks;
   assert.deepEqual([sink.next, sink.delivered], [2, 1]);
@@ -121,7 +121,7 @@ test('"Big orders" keeps its space, and its id is made from it', async () => {
     .getByRole("option", { name: /^Webhook/ })
     .first()
     .click();
-  await page.getByRole("button", { name: "Add behind webhook" }).click();
+  await page.getByRole("button", { name: "Add after webhook" }).click();
   await page.getByRole("option", { name: /^File/ }).first().click();
   await button("Publish").click();
   const name = page.getByRole("dialog").getByLabel("Name");
@@ -156,7 +156,7 @@ test("a filter is told how numbers in text are written", async () => {
   const big = { id: "big", type: "filter", config: { field: "total", operator: ">", value: "1000" } };
   await begin("comma", { type: "file", config: { filename: "comma.ndjson" } }, { middle: [big] });
   await open(page, "/workflows/comma/edit?node=big");
-  await page.getByRole("button", { name: "More settings (1)" }).first().click();
+  await page.getByRole("button", { name: "Advanced settings (1)" }).first().click();
   await page.getByLabel("decimal").selectOption("comma");
   await button("Publish").click();
   await page.getByRole("dialog").getByRole("button", { name: "Publish", exact: true }).click();
@@ -168,11 +168,11 @@ test("a filter is told how numbers in text are written", async () => {
 test("a second node is added on a phone, by a finger and by keyboard", async () => {
   await page.setViewportSize(NARROW);
   await open(page, "/workflows/big-orders/edit");
-  await page.getByRole("button", { name: "Add behind webhook" }).click();
+  await page.getByRole("button", { name: "Add after webhook" }).click();
   await page.getByRole("option", { name: /^Filter/ }).click();
   await page.getByRole("button", { name: "Remove", exact: true }).waitFor();
   await page.getByRole("button", { name: "Close", exact: true }).click();
-  await page.getByRole("button", { name: "Add behind filter" }).focus();
+  await page.getByRole("button", { name: "Add after filter" }).focus();
   await page.keyboard.press("Enter");
   await page.getByRole("option", { name: /^Set fields/ }).waitFor();
   await page.keyboard.type("set fields");

@@ -25,9 +25,9 @@ const order = (...fields) =>
 
 test("a schema is registered, and a version that breaks its promise is refused with the field", async () => {
   await open(page, "/schemas");
-  await button("New schema").first().click();
+  await button("Create schema").first().click();
   await dialog().getByLabel("Name").fill("order");
-  await dialog().getByLabel("Written in").selectOption("Avro");
+  await dialog().getByLabel("Format").selectOption("Avro");
   await dialog().getByRole("textbox", { name: "Schema" }).fill(order("id"));
   await dialog().getByRole("button", { name: "Register" }).click();
   await page.getByRole("heading", { name: "order", level: 1 }).waitFor();
@@ -35,10 +35,10 @@ test("a schema is registered, and a version that breaks its promise is refused w
   await dialog().getByRole("textbox", { name: "Schema" }).fill(order("id", "note"));
   await dialog().getByRole("button", { name: "Register" }).click();
   await dialog().getByText("has no default").first().waitFor();
-  await dialog().getByLabel("New versions keep").selectOption("none");
+  await dialog().getByLabel("Compatibility").selectOption("none");
   await dialog().getByRole("button", { name: "Register" }).click();
   await dialog().waitFor({ state: "hidden" });
-  await page.getByRole("heading", { name: "What version 2 changed" }).waitFor();
+  await page.getByRole("heading", { name: "Changes in version 2" }).waitFor();
   assert.deepEqual(await looks(page), []);
 });
 
@@ -56,10 +56,10 @@ test("what does not fit a workflow's schema is a dead letter that says why", asy
     sinks: [{ id: "governed-out", type: "file", config: { filename: "governed.ndjson" } }],
   });
   await open(page, "/workflows/governed/edit?settings=true");
-  const governance = page.getByRole("group", { name: "Data Governance" });
-  await governance.getByLabel("Schema Type").selectOption("JSON Schema");
-  await governance.getByLabel("Schema Definition").fill('{"required": ["total"]}');
-  await governance.getByLabel("Schema Type").selectOption("A registered schema");
+  const governance = page.getByRole("group", { name: "Data governance" });
+  await governance.getByLabel("Schema type").selectOption("JSON Schema");
+  await governance.getByLabel("Schema definition").fill('{"required": ["total"]}');
+  await governance.getByLabel("Schema type").selectOption("Schema registry");
   await governance.getByLabel("Registered schema").selectOption("order");
   await governance.getByLabel("Version").selectOption("1");
   await button("Publish").click();

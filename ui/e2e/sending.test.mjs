@@ -41,16 +41,16 @@ async function running(t, flags) {
   await until(page, "all", (status) => status.state === "running");
   await open(page, "/workflows/all");
   const at = (id) => page.getByRole("region", { name: `Send messages to ${id}` });
-  const send = (id) => at(id).getByRole("button", { name: "Send a test message" }).click();
+  const send = (id) => at(id).getByRole("button", { name: "Send test message" }).click();
   return { node, page, at, send };
 }
 
 test("a workflow with a webhook, GraphQL and gRPC is sent a message at each; a wrong key ends no session", async (t) => {
   const { node, page, at, send } = await running(t, []);
-  await at("calls").getByText("This node has no port for gRPC").waitFor();
+  await at("calls").getByText("This node has no gRPC listener").waitFor();
   await send("calls");
   await at("calls").getByRole("alert").getByText("/api_key").waitFor();
-  await at("calls").getByLabel("Secret of the source").fill(KEY);
+  await at("calls").getByLabel("Source secret").fill(KEY);
   await at("calls").getByLabel("Test message").fill('{"total": 12.50}');
   for (const { id } of SOURCES) {
     await send(id);
@@ -61,7 +61,7 @@ test("a workflow with a webhook, GraphQL and gRPC is sent a message at each; a w
   assert.deepEqual(await looks(page), []);
 
   await open(page, "/sources/hook");
-  await page.getByRole("button", { name: "Send a test message" }).click();
+  await page.getByRole("button", { name: "Send test message" }).click();
   await page.getByTestId("accepted").locator("[data-end=delivered]").waitFor();
 });
 
@@ -82,6 +82,6 @@ test("where the node does not say the address, the page says that and guesses no
   await page.route("**/api/sources/*/address", (route) => route.fulfill({ status: 500, json: problem }));
   await page.reload();
   for (const id of ["hook", "calls"]) await at(id).getByText(problem.detail).waitFor();
-  assert.equal(await page.getByText("This node has no port for gRPC").count(), 0);
+  assert.equal(await page.getByText("This node has no gRPC listener").count(), 0);
   assert.equal(await at("hook").getByText(node.origin).count(), 0);
 });

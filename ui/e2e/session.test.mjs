@@ -19,7 +19,7 @@ const path = () => new URL(page.url()).pathname + new URL(page.url()).search;
 
 test("before there is an administrator every address leads to the setup", async () => {
   await page.goto("/");
-  await page.getByRole("heading", { name: "Make the first administrator" }).waitFor();
+  await page.getByRole("heading", { name: "Create the first administrator" }).waitFor();
   assert.equal(path(), "/setup");
 });
 
@@ -42,7 +42,7 @@ test("D11: a stranger is told neither paths nor traces", async () => {
 
 test("the dashboard of an empty node leads to the first workflow", async () => {
   await settled(page);
-  const link = page.getByRole("link", { name: "Make the first workflow" });
+  const link = page.getByRole("link", { name: "Create your first workflow" });
   assert.equal(await link.getAttribute("href"), "/workflows");
 });
 
@@ -50,7 +50,7 @@ test("the link is good for once", async () => {
   const other = await visitor(browser, node);
   await other.goto(`/setup#${node.token}`);
   await other.getByLabel("Password", { exact: false }).first().fill(PASSWORD);
-  await other.getByRole("button", { name: "Make administrator" }).click();
+  await other.getByRole("button", { name: "Create administrator" }).click();
   await other.getByRole("alert").waitFor();
   await other.context().close();
 });
@@ -62,7 +62,7 @@ test("who logs out is asked to log in, and comes back to the address that was wa
   await page.goto("/people?search=adm");
   await page.getByRole("heading", { name: "Log in" }).waitFor();
   await logIn(page, "admin");
-  await page.getByRole("heading", { name: "People", level: 1 }).waitFor();
+  await page.getByRole("heading", { name: "Users", level: 1 }).waitFor();
   assert.equal(path(), "/people?search=adm");
 });
 

@@ -42,20 +42,20 @@ const step = () => Math.floor(Date.now() / 30_000);
 
 test("with a second factor a password alone lets nobody in", async () => {
   await open(page, "/profile");
-  const section = page.getByRole("region", { name: "Second factor" });
-  await section.getByLabel("Your password").fill(PASSWORD);
-  await section.getByRole("button", { name: "Set it up" }).click();
+  const section = page.getByRole("region", { name: "Two-factor authentication" });
+  await section.getByLabel("Confirm your password").fill(PASSWORD);
+  await section.getByRole("button", { name: "Set up" }).click();
   const secret = await section.locator("code").textContent();
   const first = step();
-  await section.getByLabel("The code").fill(codeOf(secret, first));
+  await section.getByLabel("Authentication code").fill(codeOf(secret, first));
   await section.getByRole("button", { name: "Confirm" }).click();
-  await section.getByRole("button", { name: "I have kept them" }).waitFor();
+  await section.getByRole("button", { name: "I have saved them" }).waitFor();
   const spare = (await section.locator("pre").textContent()).split("\n");
   assert.equal(spare.length, 8);
   const other = await visitor(browser, node);
   await other.goto("/login");
   await logIn(other, "admin");
-  const code = other.getByRole("textbox", { name: "Code of your app" });
+  const code = other.getByRole("textbox", { name: "Authentication code" });
   // A code is good for once, so this is the next one, which a clock may be ahead by.
   await code.fill(codeOf(secret, first));
   await other.getByRole("button", { name: "Log in", exact: true }).click();
@@ -67,7 +67,7 @@ test("with a second factor a password alone lets nobody in", async () => {
   const again = await visitor(browser, node);
   await again.goto("/login");
   await logIn(again, "admin");
-  await again.getByRole("textbox", { name: "Code of your app" }).fill(spare[0]);
+  await again.getByRole("textbox", { name: "Authentication code" }).fill(spare[0]);
   await again.getByRole("button", { name: "Log in", exact: true }).click();
   await again.getByRole("heading", { name: "Dashboard", level: 1 }).waitFor();
   await again.context().close();

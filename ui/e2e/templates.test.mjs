@@ -33,7 +33,7 @@ const field = (side, name) => page.locator(`[id="/${side}/config/${name}"]`);
 
 async function choose(title) {
   await open(page, "/workflows");
-  await button("New workflow").click();
+  await button("Create workflow").click();
   await page.getByRole("menuitem", { name: title, exact: true }).click();
 }
 
@@ -43,17 +43,17 @@ async function toDatabase() {
 }
 
 async function inRedis(side) {
-  await end(side).getByLabel("Kind").selectOption("redis");
+  await end(side).getByLabel("Connector").selectOption("redis");
   await field(side, "addr").fill(redis.address);
   await field(side, "stream").fill("posted");
 }
 
 /** Starts it, whether or not there is something to know before. */
 async function start(id) {
-  await button("Check and start").click();
+  await button("Validate and start").click();
   const heading = page.getByRole("heading", { name: id, level: 1 });
   await heading.or(page.getByTestId("needed")).waitFor();
-  if (!(await heading.isVisible())) await button("Start as it is").click();
+  if (!(await heading.isVisible())) await button("Start anyway").click();
   await heading.waitFor();
 }
 
@@ -76,10 +76,10 @@ async function written(name) {
 
 /** Takes a card of the gallery that asks for the address of a service, and posts to what it makes. */
 async function posted(title, id, url, bodies) {
-  await choose("All templates, explained");
+  await choose("Browse all templates");
   await page.getByRole("dialog").getByRole("button", { name: title }).click();
-  await page.getByLabel("Address of the service").fill(url);
-  await button("Make and start").click();
+  await page.getByLabel("Service URL").fill(url);
+  await button("Create and start").click();
   await page.getByRole("heading", { name: id, level: 1 }).waitFor();
   await until(page, id, (status) => status.state === "running");
   await post(node, id, bodies);
@@ -91,7 +91,7 @@ test("whatever a kind cannot do without is asked for, in each template", async (
     await choose(title);
     for (const side of ["sources", "sinks"]) {
       await end(side).waitFor();
-      const select = end(side).getByLabel("Kind");
+      const select = end(side).getByLabel("Connector");
       for (const kind of await select.locator("option").evaluateAll((all) => all.map(({ value }) => value))) {
         await select.selectOption(kind);
         const { schema } = connectors.find((each) => `${each.direction}s` === side && each.type === kind);
@@ -105,7 +105,7 @@ test("what is posted comes through a stream of Redis into a table", async () => 
   await choose("Webhook → broker");
   await inRedis("sinks");
   await start("webhook-to-broker");
-  await button("Send a test message").click();
+  await button("Send test message").click();
   await page.getByTestId("accepted").locator("[data-end=delivered]").waitFor();
   await choose("Broker → database");
   await inRedis("sources");
@@ -136,7 +136,7 @@ test("the records of a web service come into a table", async (t) => {
   });
   await new Promise((resolve) => service.listen(0, "127.0.0.1", resolve));
   t.after(() => service.close().closeAllConnections());
-  await choose("Web service → database");
+  await choose("HTTP API → database");
   await field("sources", "url").fill(`http://127.0.0.1:${service.address().port}/`);
   await field("sources", "data_path").fill("orders");
   await field("sources", "id").fill("number");
@@ -149,7 +149,7 @@ test("what is posted comes into a table", async () => {
   await choose("Webhook → database");
   await toDatabase();
   await start("webhook-to-database");
-  await button("Send a test message").click();
+  await button("Send test message").click();
   assert.equal(await arrived("webhook-to-database", 1, "note"), "hello");
 });
 
@@ -157,7 +157,7 @@ test("large orders are routed to a service, and small ones into a file", async (
   const taken = [];
   const service = await takingService((body) => taken.push(body));
   t.after(() => service.close());
-  await posted("Routing by a field", "routing", service.url, ['{"total":5000}', '{"total":5}']);
+  await posted("Route by field", "routing", service.url, ['{"total":5000}', '{"total":5}']);
   await until(page, "routing", ({ sinks }) => sinks.every((sink) => sink.delivered === 1));
   assert.deepEqual([taken, await written("routing-rest")], [['{"total":5000}'], '{"total":5}']);
 });
@@ -165,13 +165,13 @@ test("large orders are routed to a service, and small ones into a file", async (
 test("a file takes over from a service that is away", async () => {
   const service = await takingService();
   service.close();
-  await posted("With a fallback", "with-fallback", service.url, ['{"total":5}']);
+  await posted("Fallback sink", "with-fallback", service.url, ['{"total":5}']);
   assert.equal(await written("with-fallback-aside"), '{"total":5}');
 });
 
 test("a file has what a service refuses, with the reason", async (t) => {
   const service = await refusingService();
   t.after(() => service.close());
-  await posted("With a dead letter sink", "with-dead-letters", service.url, ['{"total":-5}']);
+  await posted("Dead-letter sink", "with-dead-letters", service.url, ['{"total":-5}']);
   assert.match(await written("with-dead-letters-letters"), /400 Bad Request/);
 });

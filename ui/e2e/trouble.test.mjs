@@ -22,7 +22,7 @@ after(async () => {
 
 test("a failing sink is named on the dashboard, and its cause is at most two clicks away", async () => {
   const by = person(page);
-  const attention = page.getByRole("region", { name: "Needs a person" });
+  const attention = page.getByRole("region", { name: "Needs attention" });
   await attention.getByText("“Accounting”").first().waitFor();
   await by.click(attention.getByRole("link", { name: ID }));
   await page.getByRole("heading", { name: ID, level: 1 }).waitFor();

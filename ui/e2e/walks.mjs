@@ -45,10 +45,10 @@ async function arrived(page, sink) {
 export async function byTemplate(page) {
   await open(page, "/");
   const by = person(page);
-  await by.click(page.getByRole("link", { name: "Make the first workflow" }));
+  await by.click(page.getByRole("link", { name: "Create your first workflow" }));
   await by.click(page.getByRole("button", { name: /Webhook → file/ }));
-  await by.click(button(page, "Make and start"));
-  await by.click(button(page, "Send a test message"));
+  await by.click(button(page, "Create and start"));
+  await by.click(button(page, "Send test message"));
   await arrived(page, "webhook-to-file-out");
   return by.count();
 }
@@ -57,21 +57,21 @@ export async function byTemplate(page) {
 export async function byMouse(page) {
   await open(page, "/workflows");
   const by = person(page);
-  await by.click(button(page, "New workflow"));
+  await by.click(button(page, "Create workflow"));
   await by.click(page.getByRole("menuitem", { name: "From scratch" }));
   await by.click(option(page, /^Webhook/));
-  await by.click(page.getByRole("button", { name: "Add behind webhook" }));
+  await by.click(page.getByRole("button", { name: "Add after webhook" }));
   await by.click(option(page, /^Set fields/));
   await hasFocus(page, "aside input");
   await by.type("seen");
   await by.click(page.getByLabel("Value"));
   await by.type("true");
-  await by.click(page.getByRole("button", { name: "Add behind mapping" }));
+  await by.click(page.getByRole("button", { name: "Add after mapping" }));
   await by.click(option(page, /^File/));
   await page.getByText("data/workflow.ndjson").first().waitFor();
   await by.click(button(page, "Publish"));
   await by.click(button(page, "Publish and start"));
-  await by.click(button(page, "Send a test message"));
+  await by.click(button(page, "Send test message"));
   await arrived(page, "workflow-file");
   return by.count();
 }
@@ -104,7 +104,7 @@ export async function byKeyboard(page) {
   await page.getByRole("dialog").waitFor();
   await hasFocus(page, "[data-autofocus]");
   await by.key("Enter");
-  await page.waitForFunction(() => document.activeElement?.textContent === "Send a test message");
+  await page.waitForFunction(() => document.activeElement?.textContent === "Send test message");
   await page.getByTestId("facts").getByText("Running").waitFor();
   await by.key("Enter");
   await arrived(page, "workflow-2-file");

@@ -46,17 +46,17 @@ test("the list says when and by whom a workflow was changed", async () => {
 
 test("D16: by keyboard, the page is selected, then all that match, and the report leaves none out", async () => {
   await open(page, "/workflows?search=bulk");
-  await page.getByRole("checkbox", { name: "Select the 50 here" }).focus();
+  await page.getByRole("checkbox", { name: "Select all 50 on this page" }).focus();
   await page.keyboard.press("Space");
   await page.getByText("50 selected").waitFor();
-  await page.getByRole("button", { name: `Select all ${COUNT} that match` }).press("Enter");
-  await page.getByText(`${COUNT} selected, 50 of them here`).waitFor();
+  await page.getByRole("button", { name: `Select all ${COUNT} matching` }).press("Enter");
+  await page.getByText(`${COUNT} selected, 50 on this page`).waitFor();
   await page.getByRole("button", { name: "Delete", exact: true }).press("Enter");
   const dialog = page.getByRole("dialog", { name: `Delete ${COUNT} workflows?` });
   await dialog.getByRole("button", { name: "Delete" }).press("Enter");
   const report = page.getByTestId("report");
-  await report.getByText(`Delete: ${COUNT - 1} done, 1 skipped, 0 failed`).waitFor();
-  await report.getByText(`1 skipped (still to run: stop first): ${nameOf(7)}`).waitFor();
+  await report.getByText(`Delete: ${COUNT - 1} succeeded, 1 skipped, 0 failed`).waitFor();
+  await report.getByText(`1 skipped (still enabled; stop first): ${nameOf(7)}`).waitFor();
   assert.equal(await total(), 2);
 });
 
@@ -77,6 +77,6 @@ test("several are stopped by mouse; what is stopped already is skipped", async (
   await page.getByRole("button", { name: "Stop", exact: true }).click();
   const dialog = page.getByRole("dialog", { name: "Stop 2 workflows?" });
   await dialog.getByRole("button", { name: "Stop" }).click();
-  await page.getByTestId("report").getByText("Stop: 1 done, 1 skipped, 0 failed").waitFor();
+  await page.getByTestId("report").getByText("Stop: 1 succeeded, 1 skipped, 0 failed").waitFor();
   assert.equal((await ask(page, "GET", `/api/workflows/${nameOf(7)}`)).active, false);
 });

@@ -103,7 +103,7 @@ const DEEDS = {
 
 /** How much of the picture is in view, each with how one comes there. */
 const VIEWS = {
-  "all in view": (page) => page.getByRole("button", { name: "Show all" }).click(),
+  "all in view": (page) => page.getByRole("button", { name: "Fit view" }).click(),
   "names readable": async (page) => {
     const nearer = page.getByRole("button", { name: "Zoom in" });
     while ((await page.locator(".canvas").getAttribute("data-size")) !== "full") await nearer.click();

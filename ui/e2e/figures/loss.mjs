@@ -34,8 +34,8 @@ export async function loss(report, browser) {
   try {
     for (const path of ["/", "/cluster"]) {
       const page = await lookedAt(browser, cluster.nodes[0], path);
-      const well = page.getByText(/3 of 3 nodes|Survives 1 more loss/);
-      const saying = page.getByText(/2 of 3 nodes|Survives no further loss/);
+      const well = page.getByText(/3 of 3 nodes|Tolerates 1 more failure/);
+      const saying = page.getByText(/2 of 3 nodes|No fault tolerance/);
       report.add("node lost", `said on ${path}`, "ms", await killed(cluster, 2, saying, well), 3000);
       await page.context().close();
     }

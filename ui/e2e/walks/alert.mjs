@@ -73,8 +73,13 @@ async function cause(page, link, facts) {
 
 /** Of a sink that is away. */
 export const causeOfStall = (page, { workflow_stalled: link }) =>
-  cause(page, link, [/sink “Accounting” for \d+/, /Connection refused/, `${SENT} messages waiting`]);
+  cause(page, link, [/sink “Accounting” failing for \d+/, /Connection refused/, `${SENT} messages waiting`]);
 
 /** Of a sink that refuses what it is given. */
 export const causeOfLetters = (page, { dead_letters: link }) =>
-  cause(page, link, [`${SENT} at sink “Shop”`, /first (now|.+ ago)/, /422/, `${SENT} open dead letters`]);
+  cause(page, link, [
+    `${SENT} at sink “Shop”`,
+    /first seen (now|.+ ago)/,
+    /422/,
+    `${SENT} open dead letters`,
+  ]);

@@ -67,7 +67,7 @@ export async function correctAll(page) {
   await difference.locator("[data-kind=new]").getByText('"total"').waitFor();
   await by.click(dialog.getByRole("button", { name: "Replay", exact: true }));
   const job = page.getByRole("region", { name: "Jobs" });
-  await job.getByText(/Replaying dead letters of orders|orders is done/).waitFor();
-  await job.getByText(/orders is done/).waitFor({ timeout: 600_000 });
+  await job.getByText(/Replaying dead letters in orders|orders completed/).waitFor();
+  await job.getByText(/orders completed/).waitFor({ timeout: 600_000 });
   return by.count();
 }

@@ -6,7 +6,7 @@ const button = (page, name) => page.getByRole("button", { name, exact: true });
 /** A field of the message that comes to a node. */
 const field = (page, name) =>
   page
-    .getByRole("region", { name: /^Fields of the message/ })
+    .getByRole("region", { name: /^Message fields/ })
     .getByRole("button", { name: new RegExp(`^${name} `) });
 const option = (page, name) => page.getByRole("option", { name }).first();
 
@@ -35,31 +35,31 @@ export const ORDERS = `CREATE TABLE orders (id bigint PRIMARY KEY, name text, em
 export async function toPostgres(page, url) {
   await open(page, "/workflows");
   const by = person(page);
-  await by.click(button(page, "New workflow"));
+  await by.click(button(page, "Create workflow"));
   await by.click(page.getByRole("menuitem", { name: "From scratch" }));
   await by.click(option(page, /^Webhook/));
-  await by.click(button(page, "Change the message"));
+  await by.click(button(page, "Edit message"));
   await by.type(JSON.stringify(ORDER));
-  await by.click(button(page, "Add behind webhook"));
+  await by.click(button(page, "Add after webhook"));
   await by.click(option(page, /^Filter/));
   await by.click(field(page, "status"));
-  await by.click(button(page, "Add behind filter"));
+  await by.click(button(page, "Add after filter"));
   await by.click(option(page, /^Set fields/));
   await by.click(field(page, "currency"));
   await by.type("EUR");
-  await by.click(button(page, "Add behind mapping"));
+  await by.click(button(page, "Add after mapping"));
   await by.click(option(page, /^PostgreSQL/));
   await page.waitForFunction(() => document.activeElement?.id === "/config/connection_string");
   await by.type(url);
-  await by.click(button(page, "Choose a table"));
+  await by.click(button(page, "Select table"));
   await by.click(option(page, /^orders/));
-  await by.click(button(page, "Fill its columns from the message"));
-  await page.getByLabel("Target column of note").waitFor();
+  await by.click(button(page, "Infer columns from message"));
+  await page.getByLabel("Target column for note").waitFor();
   await by.click(button(page, "Save"));
-  await page.getByRole("button", { name: /^Settings of/ }).waitFor();
+  await page.getByRole("button", { name: /^Settings for/ }).waitFor();
   await by.click(button(page, "Publish"));
   await by.click(button(page, "Publish and start"));
-  await by.click(button(page, "Send a test message"));
+  await by.click(button(page, "Send test message"));
   await page.getByTestId("accepted").locator('[data-delivery="delivered"]').waitFor();
   return by.count();
 }

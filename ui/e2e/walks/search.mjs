@@ -12,17 +12,17 @@ export const PARCELS = `CREATE TABLE parcels (id int PRIMARY KEY, city text);
 export async function toSearch(page, from, to) {
   await open(page, "/workflows");
   const by = person(page);
-  await by.click(button(page, "New workflow"));
+  await by.click(button(page, "Create workflow"));
   await by.click(page.getByRole("menuitem", { name: "Database → search index" }));
   await page.waitForFunction(() => document.activeElement?.id === "/sources/config/host");
   await by.type(from);
-  await by.click(button(page, "List the tables"));
+  await by.click(button(page, "List tables"));
   await by.click(page.getByRole("option", { name: /^parcels/ }));
-  await by.click(page.getByRole("group", { name: "Write to" }).getByLabel("Address of the service"));
+  await by.click(page.getByRole("group", { name: "Write to" }).getByLabel("Service URL"));
   await by.type(to);
-  await by.click(button(page, "Check and start"));
+  await by.click(button(page, "Validate and start"));
   // The server has no limit on its log, and says so before.
-  await by.click(button(page, "Start as it is"));
+  await by.click(button(page, "Start anyway"));
   await page.waitForURL("**/workflows/database-to-search");
   return by.count();
 }

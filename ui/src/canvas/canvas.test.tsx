@@ -51,7 +51,7 @@ test("an edge leaves by its branch, and one that names none that there is by the
 });
 
 test("a node says what it leads to, to those who see no picture", () => {
-  expect(boxes(drawn)[1]?.ariaLabel).toBe("condition split. Leads to low, high.");
+  expect(boxes(drawn)[1]?.ariaLabel).toBe("condition split. Connects to low, high.");
 });
 
 test("from afar plain nodes and wires are one drawing each, without what stands out", () => {

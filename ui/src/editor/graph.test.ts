@@ -64,17 +64,17 @@ describe("the document", () => {
 
 describe("wires", () => {
   test("a wrong wire is refused with its reason (B2)", () => {
-    expect(refusal(graph, { from: "out", to: "split" })).toContain("leave at a sink");
-    expect(refusal(graph, { from: "split", to: "in" })).toContain("enter at a source");
+    expect(refusal(graph, { from: "out", to: "split" })).toContain("a sink cannot have outputs");
+    expect(refusal(graph, { from: "split", to: "in" })).toContain("a source cannot have inputs");
     expect(refusal(graph, { from: "in", to: "in" })).toContain("itself");
-    expect(refusal(graph, { from: "in", to: "split" })).toContain("connected already");
-    expect(refusal(graph, { from: "in", to: "nothing" })).toContain("no such node");
+    expect(refusal(graph, { from: "in", to: "split" })).toContain("already connected");
+    expect(refusal(graph, { from: "in", to: "nothing" })).toContain("step not found");
     expect(refusal(graph, { from: "split", to: "out", branch: "false" })).toBeUndefined();
   });
 
   test("a circle is refused over any number of edges", () => {
     const longer = add(graph, { type: "filter" }, { from: "split", branch: "false" });
-    expect(refusal(longer.graph, { from: longer.id, to: "split" })).toContain("circle");
+    expect(refusal(longer.graph, { from: longer.id, to: "split" })).toContain("cycle");
   });
 });
 

@@ -56,14 +56,14 @@ test("less than the workflow requires is refused, with the sink and what it lack
   const require = { repeats: "idempotent" };
   expect([of("b", { require })?.refused, of("c", { require })?.refused]).toEqual([
     undefined,
-    "web: idempotent is required, it gives at_least_once",
+    "web: requires idempotent, but provides at_least_once",
   ]);
   expect(of("a", { require })?.refused).toContain("web");
-  expect(of("c", { require: { confirms: "durable" } })?.refused).toContain("durable is required");
+  expect(of("c", { require: { confirms: "durable" } })?.refused).toContain("requires durable");
 });
 
 test("an edge that leads to no sink says so", () => {
-  expect(of("d")?.short).toBe("leads nowhere");
+  expect(of("d")?.short).toBe("no sink");
 });
 
 test("what is not known is not promised", () => {

@@ -57,7 +57,7 @@ test("the letters of a note are undone together, and it is named among the chang
   const { edit } = draft.getState();
   edit((before) => addNotes(before, [note]).document);
   for (const text of ["w", "wh"]) edit((before) => changeNote(before, "note-1", { text }), "note-1 text");
-  expect(differences(document, draft.getState().document)).toEqual(["note note-1 is new"]);
+  expect(differences(document, draft.getState().document)).toEqual(["note note-1 added"]);
   draft.temporal.getState().undo();
   expect(notesIn(draft.getState().document["notes"])[0]?.text).toBe("why");
 });

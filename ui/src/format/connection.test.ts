@@ -6,7 +6,7 @@ test("sources and sinks of every kind say in a line where they read or write", (
   expect(where("webhook", { path: "/orders/" })).toBe("orders");
   expect(where("graphql", { path: "api/graphql/shop" })).toBe("shop");
   expect(where("grpc", { path: "shop" })).toBe("shop");
-  expect(where("generator", { rate: "5" })).toBe("5 a second");
+  expect(where("generator", { rate: "5" })).toBe("5 per second");
   expect(where("cron", { schedule: "@daily" })).toBe("@daily");
   expect(where("file", { local_path: "/var/in", pattern: "*.csv" })).toBe("/var/in/*.csv");
   expect(where("file", { filename: "out.ndjson" })).toBe("out.ndjson");

@@ -39,6 +39,6 @@ test("the time before anything was known is left out, but for a little", () => {
 test("what never happened has no chart, and is said in words", () => {
   const { curves, calm } = curvesOf(history, (_, id) => id);
   expect(curves.map(({ key }) => key)).toEqual(["in", "out pg", "waiting", "lag", "latency", "dead"]);
-  expect(calm).toEqual(["No failures."]);
+  expect(calm).toEqual(["No errors."]);
   expect(curves[4]?.values[0]).toBe(1.5);
 });

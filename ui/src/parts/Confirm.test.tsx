@@ -26,10 +26,10 @@ function shown(over: { typed?: string; blocked?: boolean } = {}) {
 
 test("Enter obeys what has to be typed, and says so (C, nf-tower#256)", async () => {
   const onConfirm = shown({ typed: "orders" });
-  const name = screen.getByLabelText("Type orders to go on");
+  const name = screen.getByLabelText("Type orders to confirm");
   await userEvent.type(name, "order{Enter}");
   expect(onConfirm).not.toHaveBeenCalled();
-  expect(screen.getByText("This is not the name.")).toBeTruthy();
+  expect(screen.getByText("The name does not match.")).toBeTruthy();
   await userEvent.type(name, "s{Enter}");
   expect(onConfirm).toHaveBeenCalledOnce();
 });

@@ -26,7 +26,7 @@ test("what has to be mended stands first, each with its own statement to be copi
     </MantineProvider>,
   );
   const titles = screen.getAllByRole("region").map((region) => region.getAttribute("aria-label"));
-  expect(titles).toEqual(["Needed before it can start", "Worth mending", "Good to know"]);
+  expect(titles).toEqual(["Required before starting", "Recommended", "Notes"]);
   const [needed] = screen.getAllByRole("region");
   expect(needed?.textContent).toContain("wal_level is not logical");
   const copies = screen.getAllByRole("button").map((button) => button.getAttribute("aria-label"));

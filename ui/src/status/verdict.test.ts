@@ -38,13 +38,13 @@ const said = (over: Partial<Status> = {}) => {
 describe("what is told of a workflow", () => {
   test("a sink that refuses is named with since when, what waits, and that nothing is lost", () => {
     expect(said({ sinks: [sink("orders_pg", 8204, "the server refuses connections")] })).toBe(
-      "Stalled: sink orders_pg for 4 min 0 s: the server refuses connections; 8,204 messages waiting, none lost",
+      "Stalled: sink orders_pg failing for 4 min 0 s: the server refuses connections; 8,204 messages waiting, none lost",
     );
   });
 
   test("a sink is called by the name that people gave it", () => {
     const named = { ...seen({ sinks: [sink("orders_pg", 1, "away")] }), nameOf: () => "Big orders" };
-    expect(verdict(named).detail).toMatch(/^sink “Big orders” for 4 min 0 s: away/);
+    expect(verdict(named).detail).toMatch(/^sink “Big orders” failing for 4 min 0 s: away/);
   });
 
   test("one of several sinks that refuses is a retry, not a standstill", () => {
@@ -62,7 +62,7 @@ describe("what is told of a workflow", () => {
   test("running is never said where the source gives nothing (D6)", () => {
     const gone = source({ blocked: "connection refused", blocked_since_ms: now - 60_000 });
     expect(said({ source: gone, reason: "source: connection refused" })).toBe(
-      "Stalled: source hook for 1 min 0 s: connection refused; nothing waiting",
+      "Stalled: source hook failing for 1 min 0 s: connection refused; nothing waiting",
     );
   });
 
@@ -84,7 +84,7 @@ describe("what is told of a workflow", () => {
     };
     expect(verdict(stopped)).toMatchObject({
       word: "Stopped",
-      detail: "it takes nothing until it is started; 18 messages kept for the next start",
+      detail: "not ingesting; 18 messages buffered for the next start",
     });
   });
 
@@ -96,9 +96,9 @@ describe("what is told of a workflow", () => {
 
   test("dead letters are not delivered, however little waits (D1)", () => {
     expect(said({ dead_letters: 0 })).toBe("Running: nothing waiting, none lost");
-    expect(said({ dead_letters: 3 })).toBe("Running: nothing waiting, but 3 dead letters are not delivered");
+    expect(said({ dead_letters: 3 })).toBe("Running: nothing waiting, but 3 dead letters are undelivered");
     expect(said({ dead_letters: 1, source: source({ newest_ms: now - 720_000 }) })).toBe(
-      "Idle: no input for 12 min; nothing waiting, but 1 dead letter is not delivered",
+      "Idle: no input for 12 min; nothing waiting, but 1 dead letter is undelivered",
     );
   });
 });
@@ -108,7 +108,7 @@ test("a sink that somebody has paused is named, with what waits for it", () => {
   const seen = { active: true, status: status({ sinks: [paused] }), nowMs: now, nameOf: () => "Orders DB" };
   expect(verdict(seen)).toMatchObject({
     standing: "waiting",
-    detail: "Orders DB is paused by somebody; 7 messages waiting, none lost",
+    detail: "Orders DB is paused by a user; 7 messages waiting, none lost",
   });
 });
 

@@ -1,7 +1,7 @@
-/** Texts of the access policy form. */
+/** Strings for the access policy form. */
 export const accessPolicyText = {
   title: "Access policy for Editors",
-  hint: "What Editors may use in sources, sinks and steps, one entry per line. The node's own files and variables are off limits to everyone.",
+  hint: "Resources that Editors can use in sources, sinks and steps, one per line. The node's own files and variables are off limits to everyone.",
   unset: "No access policy is set",
   unsetHint:
     "Editors can use any file, environment variable and address that the node can reach. Saving this form restricts them; running workflows are not affected.",
@@ -25,5 +25,5 @@ export const accessPolicyText = {
   },
   instanceCredentials: "Allow the machine's cloud identity (instance credentials)",
   save: "Apply policy",
-  saved: "The access policy is applied",
+  saved: "Access policy applied",
 } as const;

@@ -1,26 +1,26 @@
-/** Words of what stands in the editor's picture beside the graph. */
+/** Strings for sticky notes on the editor canvas. */
 export const noteText = {
   title: "Notes",
-  add: "Add a note",
-  /** A note by its first words. */
+  add: "Add note",
+  /** Labels a note with its first line. */
   bar: (text: string) => (text === "" ? "Empty note" : `Note: ${text}`),
-  keys: "Arrow keys move it, with Shift they change its width; Delete removes it.",
-  text: "Text of the note",
-  hint: "What others should know",
-  remove: "Remove the note",
-  wider: "Width of the note",
+  keys: "Arrow keys move the note, Shift+arrow keys resize it, and Delete removes it.",
+  text: "Note text",
+  hint: "Write a note",
+  remove: "Remove note",
+  wider: "Note width",
   colours: { yellow: "Yellow", blue: "Blue", green: "Green", pink: "Pink", gray: "Gray" },
   copied: "Note copied",
   pasted: "Note pasted",
 } as const;
 
-/** Words of the overview of a large graph. */
+/** Strings for the minimap. */
 export const mapText = {
-  toggle: "Overview",
-  label: "Overview of the graph: a click goes there",
+  toggle: "Minimap",
+  label: "Graph minimap. Click to navigate.",
 } as const;
 
-/** Words of the fields of a sample. */
+/** Strings for the sample message's field list. */
 export const fieldText = {
-  title: "Fields of the message: a click puts one into the form",
+  title: "Message fields. Click one to insert it.",
 } as const;

@@ -1,32 +1,32 @@
 import { plural } from "../format/numbers";
 
-/** Words of the picture of a graph. */
+/** Strings for the graph canvas. */
 export const canvasText = {
   label: "Graph",
-  node: "node",
+  node: "step",
   edge: "edge",
-  /** What is heard of a node. */
+  /** The screen reader label of a step. */
   heard: (kind: string, id: string, line: string, next: readonly string[]) =>
-    `${kind} ${id}${line === "" ? "" : `: ${line}`}. ${next.length === 0 ? "Leads nowhere" : `Leads to ${next.join(", ")}`}.`,
+    `${kind} ${id}${line === "" ? "" : `: ${line}`}. ${next.length === 0 ? "No outputs" : `Connects to ${next.join(", ")}`}.`,
   wire: (from: string, branch: string | undefined, to: string) =>
     `From ${from}${branch === undefined ? "" : ` (${branch})`} to ${to}`,
   addAfter: (id: string, branch: string | undefined) =>
-    // Where speech tools look for the button by its text, what stands in parentheses does not count.
-    `Add behind ${id}${branch === undefined ? "" : `: ${branch}`}`,
+    // Voice control ignores text in parentheses when it matches a button by name.
+    `Add after ${id}${branch === undefined ? "" : `: ${branch}`}`,
   insert: (from: string, to: string) => `Add between ${from} and ${to}`,
-  /** Why a wire is not possible. */
+  /** Reasons why two steps cannot be connected. */
   refused: {
-    noNode: "there is no such node",
-    itself: "a node does not lead to itself",
-    behindSink: "messages leave at a sink; nothing comes behind it",
-    beforeSource: "messages enter at a source; nothing comes before it",
-    twice: "these two are connected already",
-    circle: "this would be a circle",
+    noNode: "step not found",
+    itself: "a step cannot connect to itself",
+    behindSink: "a sink cannot have outputs",
+    beforeSource: "a source cannot have inputs",
+    twice: "these steps are already connected",
+    circle: "this would create a cycle",
   },
   zoomIn: "Zoom in",
   zoomOut: "Zoom out",
-  fit: "Show all",
-  find: "Find a node",
-  noNode: "No node is called like this",
-  size: (nodes: number, edges: number) => `${plural(nodes, "node")}, ${plural(edges, "edge")}`,
+  fit: "Fit view",
+  find: "Find step",
+  noNode: "No matching steps",
+  size: (nodes: number, edges: number) => `${plural(nodes, "step")}, ${plural(edges, "edge")}`,
 } as const;

@@ -1,5 +1,5 @@
-/** Words of the dialogs that ask before data is lost. */
+/** Strings for dialogs that confirm destructive actions. */
 export const confirmText = {
-  type: (name: string) => `Type ${name} to go on`,
-  mismatch: "This is not the name.",
+  type: (name: string) => `Type ${name} to confirm`,
+  mismatch: "The name does not match.",
 };

@@ -1,15 +1,15 @@
-/** Words where somebody else has changed what is being edited. */
+/** Strings for edit conflicts. */
 export const conflictText = {
-  title: "Somebody else has changed this meanwhile",
-  hint: "Nothing of yours is lost, and nothing of it is saved yet. Look at both, then decide.",
-  none: "Their version has the same values as the one that you began with.",
-  columns: { what: "What", was: "Was", is: "Is now" },
-  theirs: "What they changed",
-  mine: "What you changed",
-  merge: "Put both together",
-  /** Where both have changed the same, from the document down. */
-  clashes: "Both of you have changed this. Put together, yours holds:",
+  title: "Someone else changed this while you were editing",
+  hint: "Your changes have not been saved yet. Review both versions and choose how to continue.",
+  none: "Their version has the same values as the one you started from.",
+  columns: { what: "Field", was: "Before", is: "Current" },
+  theirs: "Their changes",
+  mine: "Your changes",
+  merge: "Merge changes",
+  /** Introduces the paths that both users changed. */
+  clashes: "You both changed these fields. Merging keeps your values:",
   at: (names: readonly string[]) => names.join(" › "),
-  keep: "Save mine over it",
-  take: "Take theirs",
+  keep: "Overwrite with mine",
+  take: "Use theirs",
 } as const;

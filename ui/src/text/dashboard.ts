@@ -1,100 +1,100 @@
 import { plural } from "../format/numbers";
 
-/** Words of the dashboard. */
+/** Strings for the dashboard. */
 export const dashboardText = {
   figures: {
     workflow: "Workflow",
-    says: "What it does",
+    says: "Status",
     in: "in",
     out: "out",
-    waiting: "waiting",
+    waiting: "backlog",
     dead: "dead letters",
   },
   sentence: {
     is: {
-      running: "runs",
+      running: "is running",
       idle: "is idle",
-      waiting: "waits",
-      retrying: "tries again",
-      stalled: "stands still",
+      waiting: "is waiting",
+      retrying: "is retrying",
+      stalled: "is stalled",
       failed: "has failed",
-      blocked: "is held up",
+      blocked: "is blocked",
       stopped: "is stopped",
       starting: "is starting",
-      completed: "is at its end",
-      unknown: "is not heard of",
+      completed: "has completed",
+      unknown: "is not reporting",
     },
     others: (others: number) =>
-      `${plural(others, "more workflow")} ${others === 1 ? "needs" : "need"} a person.`,
+      `${plural(others, "more workflow")} ${others === 1 ? "needs" : "need"} attention.`,
     well: (rate: string | undefined, waiting: string, oldest: string) =>
-      `${rate === undefined ? "" : `${rate} come in, `}${waiting} wait${oldest}, none is lost.`,
-    oldest: (age: string) => `, the oldest for ${age}`,
+      `${rate === undefined ? "" : `${rate} incoming, `}${waiting} waiting${oldest}, none lost.`,
+    oldest: (age: string) => ` (oldest ${age})`,
   },
   numbers: {
-    title: "Figures",
+    title: "Key metrics",
     in: "Messages in",
     out: (rate: string) => `${rate} out`,
-    waiting: "Waiting",
-    oldest: (age: string) => `the oldest for ${age}`,
-    nothingOld: "for the slowest sinks",
+    waiting: "Backlog",
+    oldest: (age: string) => `oldest ${age}`,
+    nothingOld: "at the slowest sinks",
     dead: "Open dead letters",
-    look: "Look at them",
-    disk: "Free on the fullest disk",
+    look: "View dead letters",
+    disk: "Lowest free disk space",
     of: (total: string, node: string) => `of ${total} on ${node}`,
   },
-  attention: "Needs a person",
-  inOrder: "In order",
+  attention: "Needs attention",
+  inOrder: "Healthy",
   notRunning: "Not running",
   summary: (problems: number, all: number) =>
     problems === 0
-      ? `${all === 1 ? "The one workflow is" : `All ${plural(all, "workflow")} are`} in order.`
-      : `${problems} of ${plural(all, "workflow")} ${problems === 1 ? "needs" : "need"} a person.`,
-  more: (hidden: string) => `${hidden} more in the list of workflows`,
+      ? `${all === 1 ? "1 workflow is" : `All ${plural(all, "workflow")} are`} healthy.`
+      : `${problems} of ${plural(all, "workflow")} ${problems === 1 ? "needs" : "need"} attention.`,
+  more: (hidden: string) => `View ${hidden} more in Workflows`,
   lagging: (sinks: string) => `${sinks}: catching up from the log`,
   deadLetters: (amount: string) => `${amount} open`,
   empty: {
     what: "workflow",
-    hint: "A workflow takes messages from a source, keeps them on disk, and delivers them to its sinks.",
-    action: "Make the first workflow",
-    denied: "Somebody with the role Editor makes the first one.",
+    hint: "A workflow reads messages from a source, buffers them on disk and delivers them to sinks.",
+    action: "Create your first workflow",
+    denied: "Ask a user with the Editor role to create one.",
   },
   cluster: {
     label: "Cluster",
     of: (heard: number, all: number) => `${heard} of ${plural(all, "node")}`,
     survives: (more: number) =>
-      more === 0 ? "survives no loss" : `survives ${more} more ${more === 1 ? "loss" : "losses"}`,
+      more === 0 ? "no fault tolerance" : `tolerates ${more} more ${more === 1 ? "failure" : "failures"}`,
     quorumLost: "quorum lost",
-    single: "1 node, no other to take over",
-    shared: (nodes: number) => `${plural(nodes, "node")} on one database`,
-    leader: (name: string) => `led by ${name}`,
-    noLeader: "no leader is known",
+    single: "1 node, no failover",
+    shared: (nodes: number) => `${plural(nodes, "node")} sharing a database`,
+    leader: (name: string) => `leader ${name}`,
+    noLeader: "no known leader",
     silent: (names: readonly string[]) =>
-      `${names.join(", ")} ${names.length === 1 ? "does" : "do"} not answer.`,
+      `${names.join(", ")} ${names.length === 1 ? "is" : "are"} unreachable.`,
     readOnly:
-      "Nothing can be changed now: a majority of the nodes does not answer. Workflows stop when their leases expire.",
+      "The cluster is read-only because a majority of nodes is unreachable. Workflows stop when their leases expire.",
   },
   stranded: {
-    title: (streams: number) => `${plural(streams, "backlog")} cannot be delivered from where they are`,
+    title: (streams: number) => plural(streams, "orphaned backlog"),
     stream: (workflow: string, node: string, messages: string) =>
       `${workflow} on ${node}: ${messages} waiting`,
-    hint: "Their node is away or was overtaken. They are delivered when it comes back.",
-    more: "Look at the cluster",
+    hint: "These messages are on a node that is down or has been fenced. They are delivered when it comes back.",
+    more: "View cluster",
   },
   disks: {
     title: (disks: number) =>
       disks === 1 ? "A disk is nearly full" : `${plural(disks, "disk")} are nearly full`,
     disk: (node: string, free: string, total: string) => `${node}: ${free} free of ${total}`,
-    hint: "A node whose disk is full takes no new messages until there is room; what it holds is still delivered. Make room there, or mend the sink for which most waits.",
-    more: "See what waits on disks",
+    hint: "When its disk is full, a node rejects new messages but keeps delivering its backlog. Free up disk space, or fix the sink with the largest backlog.",
+    more: "View backlogs",
   },
 } as const;
 
-/** Words of the command bar and the help. */
+/** Strings for the command palette and help. */
 export const commandText = {
   keys: "Ctrl K",
   open: "Search",
   placeholder: "Search pages, workflows, sources, sinks",
-  nothing: "Nothing matches",
+  nothing: "No results",
   groups: { pages: "Pages", workflows: "Workflows", sources: "Sources", sinks: "Sinks" },
-  help: "Keyboard help",
+  help: "Keyboard shortcuts",
 } as const;

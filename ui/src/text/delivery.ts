@@ -1,30 +1,30 @@
-/** What the settings beside `config` of a source or sink mean. */
+/** Descriptions of the source and sink settings outside `config`. */
 export const deliveryText = {
   oversizedDead:
-    "It becomes a dead letter that names its table, key and size, without its content; the rest goes on, and the source warns that the targets lack it.",
-  oversizedStop: "The workflow stops in front of it.",
-  oversized: "What happens to a message that is too large for the log, such as a row of 200 MB.",
-  batch: "How batches are made.",
-  batchMessages: "Most messages of a batch.",
-  batchBytes: "Most bytes of a batch; one message may exceed it alone.",
-  batchWait: "How long a batch that is not full waits for more, such as `250ms` or `10s`.",
+    "Create a dead letter with the message's table, key and size, but not its content. Other messages continue, and the source warns that the targets are missing it.",
+  oversizedStop: "Stop the workflow before the message.",
+  oversized: "How to handle a message that is too large for the write-ahead log, such as a 200 MB row.",
+  batch: "Batching settings.",
+  batchMessages: "Maximum number of messages per batch.",
+  batchBytes: "Maximum batch size in bytes. A single message may exceed it.",
+  batchWait: "How long to wait for a batch to fill, such as `250ms` or `10s`.",
   retry:
-    "What happens to a message that the sink refuses. A workflow can have defaults of its own: `max_retries` and `retry_interval`.",
+    "Retry policy for messages that the sink rejects. A workflow can set defaults with `max_retries` and `retry_interval`.",
   retries:
-    "How often it is retried before it becomes a dead letter. By default it is not; if you set only an interval here, 3 times.",
-  interval: "First wait; it doubles each time, with jitter.",
-  intervalMax: "Longest wait.",
-  outageWait: "Messages wait until the sink is back.",
-  outageDead: "Messages are given up after `max_retries` retries, 3 by default.",
-  outage: "What happens while the sink is away.",
-  slowLag: "The sink falls behind and catches up from the buffer.",
-  slowBlock: "The source waits for the sink.",
-  slow: "What happens when the sink is slower than the source: without it `lag` where the workflow has a file buffer, and `block` where it has a ring.",
-  tableStop: "The workflow stops, and says what to do.",
-  tableIgnore: "The sink goes on, and the target keeps its rows.",
-  table: "What a TRUNCATE at the source does where the sink cannot follow it.",
+    "Number of retries before a message becomes a dead letter. Defaults to 0, or to 3 if you set only an interval here.",
+  interval: "Initial backoff. Doubles on each retry, with jitter.",
+  intervalMax: "Maximum backoff.",
+  outageWait: "Hold messages until the sink recovers.",
+  outageDead: "Dead-letter messages after `max_retries` retries (3 by default).",
+  outage: "What to do while the sink is unreachable.",
+  slowLag: "Let the sink fall behind and catch up from the buffer.",
+  slowBlock: "Apply backpressure to the source.",
+  slow: "What to do when the sink is slower than the source. Defaults to `lag` with a file buffer and `block` with a ring buffer.",
+  tableStop: "Stop the workflow and report how to proceed.",
+  tableIgnore: "Continue, and keep the rows in the target.",
+  table: "How to handle a source TRUNCATE that the sink cannot apply.",
   lanes:
-    "How many writers it has side by side, in workflows with a `shard_key`; without it as many as the workflow says. Not every kind can have several.",
+    "Number of parallel writers in workflows with a `shard_key`. Defaults to the workflow's setting. Not all connectors support parallel writes.",
   ordered:
-    "Whether order is kept where the sink may take a later message of a batch while it refuses an earlier one.",
+    "Whether to preserve order when the sink could accept a later message in a batch while rejecting an earlier one.",
 } as const;

@@ -1,5 +1,5 @@
-/** Words of the pages of error codes; what they say stands in the documentation. */
+/** Strings for error code pages. The page content comes from `docs/errors`. */
 export const errorText = {
-  missing: "There is no such error code",
-  missingHint: "Codes look like HMD-0010. Another version of Hermod may know it.",
+  missing: "Unknown error code",
+  missingHint: "Error codes look like HMD-0010. This one may belong to another version of Hermod.",
 } as const;

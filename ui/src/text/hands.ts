@@ -1,21 +1,21 @@
 import { plural } from "../format/numbers";
 
-/** Words of what can be done to a sink. */
+/** Strings for sink controls. */
 export const handsText = {
-  more: (sink: string) => `What to do with ${sink}`,
+  more: (sink: string) => `Actions for ${sink}`,
   pause: "Pause",
   resume: "Resume",
-  try: "Try now",
-  skip: "Skip to the newest …",
+  try: "Retry now",
+  skip: "Skip to latest…",
   done: {
-    pause: (sink: string) => `${sink} is paused. What comes for it waits.`,
-    resume: (sink: string) => `${sink} goes on.`,
-    try: (sink: string) => `${sink} is being tried.`,
+    pause: (sink: string) => `Paused ${sink}. Its messages are buffered.`,
+    resume: (sink: string) => `Resumed ${sink}.`,
+    try: (sink: string) => `Retrying ${sink}.`,
   },
-  skipTitle: (sink: string, messages: number) => `Let ${sink} skip ${plural(messages, "message")}?`,
+  skipTitle: (sink: string, messages: number) => `Skip ${plural(messages, "message")} for ${sink}?`,
   skipText: (sink: string) =>
-    `${sink} never gets what waits for it now: no dead letter is made of it, and it cannot be replayed unless the workflow keeps it. Other sinks get it as usual.`,
-  skipDone: (sink: string) => `${sink} goes on with the newest.`,
-  submit: "Skip them",
-  paused: "paused by somebody; what comes for it waits",
+    `${sink} will never receive its current backlog. Skipped messages do not become dead letters, and can be resent only if the workflow retains them. Other sinks are not affected.`,
+  skipDone: (sink: string) => `${sink} skipped to the latest message.`,
+  submit: "Skip messages",
+  paused: "paused by a user; messages are buffered",
 } as const;

@@ -4,7 +4,7 @@ import { span } from "../format/time";
 
 type Kind = Happening["kind"];
 
-/** What an event looks like; the words beside it say the same. */
+/** The icon and color of each event kind. The text next to it conveys the same information. */
 export const LOOKS: Readonly<Record<Kind, { readonly shape: string; readonly color: string }>> = {
   node_started: { shape: "◌", color: "blue" },
   node_away: { shape: "◆", color: "red" },
@@ -27,7 +27,11 @@ export const LOOKS: Readonly<Record<Kind, { readonly shape: string; readonly col
 
 const asIs = (_: string, id: string) => id;
 
-/** One sentence about something that has happened. */
+/** Formats a server error as a sentence. A leading identifier such as `db:5432` keeps its case. */
+const asSentence = (error: string) =>
+  error.replace(/^[a-z](?=[a-z]* )/, (first) => first.toUpperCase()).replace(/(?<![.?!])$/, ".");
+
+/** Describes an event in one line. */
 export function happened(
   event: Happening,
   nameOf: (at: string, id: string) => string = asIs,
@@ -38,93 +42,94 @@ export function happened(
   const workflow = event.workflows ? plural(event.workflows, "workflow") : (event.workflow ?? "");
   const lasts = event.until_ms == null;
   const lasted = () => {
-    if (lasts && nowMs === undefined) return "until now";
+    if (lasts && nowMs === undefined) return "(ongoing)";
     const ms = (event.until_ms ?? nowMs ?? event.at_ms) - event.at_ms;
-    return `for ${ms < 1_000 ? "a moment" : span(ms)}${lasts ? " until now" : ""}`;
+    return `for ${ms < 1_000 ? "less than 1 s" : span(ms)}${lasts ? " (ongoing)" : ""}`;
   };
   const why = text === "" ? "" : `: ${text}`;
-  const waited = event.waiting ? `, up to ${plural(event.waiting, "message")} waited` : "";
-  const of = workflow === "" ? "" : ` of ${workflow}`;
+  const waited = event.waiting ? ` Peak backlog: ${plural(event.waiting, "message")}.` : "";
+  const outage = () => `${lasted()}.${text === "" ? "" : ` ${asSentence(text)}`}${waited}`;
+  const of = workflow === "" ? "" : ` in ${workflow}`;
   switch (kind) {
     case "node_started":
-      return `Node ${node} began for the first time`;
+      return `Node ${node} started for the first time`;
     case "node_away":
-      return `Node ${node} was away ${lasted()}: it was ${text}`;
+      return `Node ${node} down ${lasted()}${why}`;
     case "workflow_started":
-      return `${workflow} began on ${node}${version == null ? "" : `, v${version}`}`;
+      return `${workflow} started on ${node}${version == null ? "" : `, v${version}`}`;
     case "workflow_moved":
       return `${workflow} moved from ${from} to ${node}`;
     case "workflow_taken_over":
-      return `${node} took ${workflow} over from ${from}`;
+      return `${workflow} failed over from ${from} to ${node}`;
     case "workflow_failed":
       return `${workflow} failed ${lasted()}${why}`;
     case "workflow_completed":
-      return `${workflow} came to its end`;
+      return `${workflow} completed`;
     case "source_away":
-      return `Source ${nameOf("source", part)}${of} gave nothing ${lasted()}${why}`;
+      return `Source ${nameOf("source", part)}${of}: Unreachable ${outage()}`;
     case "sink_away":
-      return `Sink ${nameOf("sink", part)}${of} took nothing ${lasted()}${waited}${why}`;
+      return `Sink ${nameOf("sink", part)}${of}: Unreachable ${outage()}`;
     case "no_room":
-      return `No room for new messages${of} ${lasted()}${waited}${why}`;
+      return `No capacity for new messages${of} ${outage()}`;
     case "workflow_published":
-      return `${by} saved ${workflow}${version == null ? "" : ` v${version}`}`;
+      return `${by} published ${workflow}${version == null ? "" : ` v${version}`}`;
     case "workflow_switched_on":
       return `${by} started ${workflow}`;
     case "workflow_switched_off":
       return `${by} stopped ${workflow}`;
     case "workflow_removed":
-      return `${by} removed ${workflow}`;
+      return `${by} deleted ${workflow}`;
     case "connection_changed":
-      return `${by} changed ${text} ${part}`;
+      return `${by} updated ${text} ${part}`;
     case "administered":
       return `${by}: ${text} ${part || workflow}`;
     case "alert":
-      return `Alert ${lasted()}${why}`;
+      return `Alert firing ${lasted()}${why}`;
   }
 }
 
-/** That something is over, and since when; nothing for what was a moment, or lasts. */
+/** When an event ended, or `undefined` if it was instantaneous or is ongoing. */
 export function over({ kind, at_ms: from, until_ms: until }: Happening, time: (ms: number) => string) {
   if (until == null || until === from) return undefined;
-  // An alert is over a minute after its reason is gone.
-  const what = kind === "node_away" ? "Back" : kind === "alert" ? "Alert over" : "Over";
-  return `${what} since ${time(until)}`;
+  // An alert resolves one minute after its cause clears.
+  const what = kind === "node_away" ? "Back online" : kind === "alert" ? "Alert resolved" : "Resolved";
+  return `${what} at ${time(until)}`;
 }
 
-/** Words of what was, and of its charts. */
+/** Strings for the event history and metrics charts. */
 export const historyText = {
-  title: "What has happened",
-  range: "How far back",
+  title: "Events",
+  range: "Time range",
   ranges: { "1h": "1 hour", "12h": "12 hours", "2d": "2 days", "30d": "30 days" },
-  lookAt: (time: string) => `Look at ${time}`,
-  diff: (version: number) => `What v${version} changed`,
-  none: "Nothing in this time.",
-  silent: (nodes: string) => `What only ${nodes} has seen is missing: no answer.`,
+  lookAt: (time: string) => `Inspect ${time}`,
+  diff: (version: number) => `View changes in v${version}`,
+  none: "No events in this time range.",
+  silent: (nodes: string) => `Events from ${nodes} are missing: no response.`,
   more: (count: string) => `Show ${count} older`,
   moment: {
-    title: "What was then",
+    title: "Event details",
     close: "Close",
-    logs: "Log lines of that minute",
-    messages: (workflow: string) => `Messages of ${workflow} in that minute`,
-    changed: (workflow: string, version: number) => `What v${version} of ${workflow} had changed before`,
+    logs: "View logs for this minute",
+    messages: (workflow: string) => `View messages in ${workflow} for this minute`,
+    changed: (workflow: string, version: number) => `View preceding change: ${workflow} v${version}`,
   },
   charts: {
-    title: "Charts",
-    in: "In, messages a second",
-    out: (sink: string) => `Out to ${sink}, messages a second`,
-    outAll: "Out, messages a second",
-    waiting: "Waiting for the slowest sink",
-    lag: "Age of the oldest that waits",
-    latency: "From intake to the sink",
-    errors: "Failures of sources, nodes and sinks",
-    noErrors: "No failures.",
+    title: "Metrics",
+    in: "Messages in per second",
+    out: (sink: string) => `Messages to ${sink} per second`,
+    outAll: "Messages out per second",
+    waiting: "Backlog (slowest sink)",
+    lag: "Age of oldest waiting message",
+    latency: "End-to-end latency",
+    errors: "Source, step and sink errors",
+    noErrors: "No errors.",
     dead: "New dead letters",
     noDead: "No new dead letters.",
-    free: "Free on the disk",
-    more: (sinks: string) => `Of ${sinks} more sinks each one's page tells.`,
-    silent: (nodes: string) => `What ${nodes} did is missing: no answer.`,
-    table: "As a table",
+    free: "Free disk space",
+    more: (sinks: string) => `${sinks} more sinks are not shown. See each sink's page.`,
+    silent: (nodes: string) => `Metrics from ${nodes} are missing: no response.`,
+    table: "View as table",
     time: "Time",
-    gathering: "Charts begin once something has run for half a minute in this time.",
+    gathering: "No data yet. Charts appear once a workflow has run for 30 seconds in this time range.",
   },
 } as const;

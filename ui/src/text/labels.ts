@@ -1,18 +1,18 @@
 import { grouped } from "../format/numbers";
 
-/** Words of tags and favourites. */
+/** Strings for tags and favorites. */
 export const labelText = {
   tags: "Tags",
   edit: "Edit tags",
-  title: (id: string) => `Tags of ${id}`,
+  title: (id: string) => `Tags for ${id}`,
   hint: (tags: number, characters: number) =>
-    `Enter or a comma ends each. At most ${tags} of ${characters} characters.`,
+    `Press Enter or comma after each tag. Up to ${tags} tags of ${characters} characters each.`,
   more: (n: number) => `and ${grouped(n)} more`,
-  /** What the version of a workflow is said to be for. */
+  /** The description of a workflow version created by a tag change. */
   message: (tags: readonly string[]) => (tags.length === 0 ? "No tags" : `Tags: ${tags.join(", ")}`),
-  favourite: (id: string) => `Favourite: ${id}`,
+  favourite: (id: string) => `Favorite: ${id}`,
   many: {
-    add: "Add these",
-    remove: "Remove these",
+    add: "Tags to add",
+    remove: "Tags to remove",
   },
 } as const;

@@ -1,15 +1,15 @@
 import { grouped } from "../format/numbers";
 
-/** Words of lists that are searched and narrowed. */
+/** Strings for searching, filtering and paging lists. */
 export const listingText = {
-  search: "Search by id or name",
-  anyTag: "Any tag",
+  search: "Search by ID or name",
+  anyTag: "All tags",
   tag: (name: string, n: number) => `${name} (${grouped(n)})`,
-  anyType: "Any kind",
-  active: { any: "Running or not", yes: "Running", no: "Stopped" },
-  favourites: "Favourites",
+  anyType: "All types",
+  active: { any: "All states", yes: "Running", no: "Stopped" },
+  favourites: "Favorites",
   rows: (from: number, to: number, all: number) => `${grouped(from)}–${grouped(to)} of ${grouped(all)}`,
   page: (number: number) => `Page ${number}`,
   pager: { first: "first page", previous: "previous page", next: "next page", last: "last page" },
-  nothing: "Nothing is called so",
+  nothing: "No results",
 } as const;

@@ -1,39 +1,39 @@
 import { plural } from "../format/numbers";
 
-/** Words of the messages that a workflow has had. */
+/** Strings for a workflow's retained messages. */
 export const messagesText = {
   title: "Messages",
-  contains: "With this text in id, key or payload",
+  contains: "Search ID, key or payload",
   anyTime: "Any time",
-  none: "No message fits",
-  noneKept: "Messages are let go of once every sink has them",
+  none: "No matching messages",
+  noneKept: "Delivered messages are not retained",
   noneKeptHint:
-    "To look at them here and to send them again, let the workflow keep what is delivered for a while: in its settings, under “keep”.",
-  settings: "Open the settings",
-  since: "This node has messages since",
-  column: { at: "Came in", id: "Id", key: "Key", payload: "Payload", state: "Where it is" },
+    "To inspect and resend delivered messages, enable retention under “keep” in the workflow settings.",
+  settings: "Open settings",
+  since: "Messages on this node go back to",
+  column: { at: "Received", id: "ID", key: "Key", payload: "Payload", state: "Status" },
   open: (id: string) => `Open ${id}`,
-  delivered: "every sink has passed it",
-  waits: (sinks: string) => `waits for ${sinks}`,
-  older: "Show older ones",
+  delivered: "processed by all sinks",
+  waits: (sinks: string) => `waiting for ${sinks}`,
+  older: "Load older",
   again: {
-    open: "Send these again",
-    title: "Send messages again",
-    which: "Which",
-    listed: "Those listed",
-    whole: "Older ones too",
+    open: "Resend messages",
+    title: "Resend messages",
+    which: "Scope",
+    listed: "Listed only",
+    whole: "Include older",
     what: (messages: number, contains: string | undefined) =>
       contains === undefined
-        ? `${plural(messages, "message")} will go through the workflow as it is today.`
-        : `Of ${plural(messages, "message")}, those with “${contains}” will go through the workflow as it is today.`,
-    sinks: "To these sinks",
-    twice: "A sink that has them gets them a second time, as new messages.",
-    send: "Send",
+        ? `${plural(messages, "message")} will be processed by the current workflow version.`
+        : `Of ${plural(messages, "message")}, those containing “${contains}” will be processed by the current workflow version.`,
+    sinks: "Target sinks",
+    twice: "Sinks that already received these messages get them again as new messages.",
+    send: "Resend",
     stop: "Stop",
-    goOn: "Send the rest",
-    sent: (messages: number) => `${plural(messages, "message")} sent again.`,
-    left: "The rest was not sent.",
-    unsure: "Whether the next thousand were sent is not known; the rest was not.",
-    moved: "Another node has the workflow, and these messages are not among its own.",
+    goOn: "Resend remaining",
+    sent: (messages: number) => `${plural(messages, "message")} resent.`,
+    left: "The remaining messages were not sent.",
+    unsure: "The next 1,000 messages may or may not have been sent. The rest were not sent.",
+    moved: "The workflow has moved to another node, which does not have these messages.",
   },
 } as const;

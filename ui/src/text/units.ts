@@ -1,4 +1,4 @@
-/** Units, and the small words between values. */
+/** Units and connecting words. */
 export const unitText = {
   ms: (value: number | string) => `${value} ms`,
   s: (value: number) => `${value} s`,
@@ -7,17 +7,17 @@ export const unitText = {
   d: (value: number) => `${value} d`,
   ago: (span: string) => `${span} ago`,
   now: "now",
-  eachSecond: (rate: string) => `${rate} a second`,
+  eachSecond: (rate: string) => `${rate} per second`,
   tableOn: (table: string, database: string) => `${table} on ${database}`,
   all: (conditions: readonly string[]) => conditions.join(" and "),
   line: (number: number) => `(line ${number})`,
 } as const;
 
-/** Words of fields that take a time. */
+/** Strings for time inputs. */
 export const timeText = {
   from: "From",
   until: "Until",
   shape: "2026-11-25 03:04",
-  hint: "A date, RFC 3339 or seconds since 1970",
-  wrong: "This is no time. For example 2026-11-25 03:04, or 2026-11-25T03:04:05Z.",
+  hint: "A date, an RFC 3339 timestamp or Unix time in seconds",
+  wrong: "Invalid time. Use a format such as 2026-11-25 03:04 or 2026-11-25T03:04:05Z.",
 } as const;

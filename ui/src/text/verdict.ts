@@ -2,7 +2,7 @@ import { plural } from "../format/numbers";
 
 const messages = (count: number) => plural(count, "message");
 
-/** The parts of the one sentence about a workflow. */
+/** Fragments of a workflow's one-line status summary. */
 export const verdictText = {
   word: {
     running: "Running",
@@ -18,27 +18,27 @@ export const verdictText = {
     unknown: "Unknown",
   },
   waiting: (count: number) => (count > 0 ? `${messages(count)} waiting, none lost` : "nothing waiting"),
-  onTheWay: (count: number) => `${messages(count)} on the way`,
+  onTheWay: (count: number) => `${messages(count)} in flight`,
   allDelivered: "nothing waiting, none lost",
-  /** Who is in trouble, beside how many others, for how long, and what the other side says. */
+  /** The failing source or sink, how many others are failing, for how long, and the error. */
   trouble: (what: string, name: string, others: number, lasts: string | undefined, reason: string) =>
-    `${what} ${name}${others > 0 ? ` (and ${others} more)` : ""}${lasts ? ` for ${lasts}` : ""}: ${reason}`,
+    `${what} ${name}${others > 0 ? ` (and ${others} more)` : ""}${lasts ? ` failing for ${lasts}` : ""}: ${reason}`,
   named: (name: string) => `“${name}”`,
   paused: (names: readonly string[]) =>
-    `${names.join(", ")} ${names.length === 1 ? "is" : "are"} paused by somebody`,
+    `${names.join(", ")} ${names.length === 1 ? "is" : "are"} paused by a user`,
   butDead: (said: string, dead: number) =>
-    `${said}, but ${plural(dead, "dead letter")} ${dead === 1 ? "is" : "are"} not delivered`,
-  noReason: "no reason was given",
-  askedAgain: "sources and sinks are being asked again",
+    `${said}, but ${plural(dead, "dead letter")} ${dead === 1 ? "is" : "are"} undelivered`,
+  noReason: "no reason given",
+  askedAgain: "reconnecting to sources and sinks",
   noInput: (lasts: string) => `no input for ${lasts}`,
-  lastHeard: (ago: string) => `last heard ${ago}`,
-  neverHeard: "no node has said how it is",
-  noNode: "no node runs it yet",
-  draining: "intake has stopped, the rest is delivered",
-  asked: "sources and sinks are asked",
-  ended: "the source has ended, nothing waiting",
-  neverRun: "it has not run yet, and takes nothing until it is started",
+  lastHeard: (ago: string) => `last reported ${ago}`,
+  neverHeard: "no status reported",
+  noNode: "not assigned to a node yet",
+  draining: "ingest stopped, draining the backlog",
+  asked: "connecting to sources and sinks",
+  ended: "end of source reached, nothing waiting",
+  neverRun: "never started; start it to ingest messages",
   stopped: (kept: number) =>
-    `it takes nothing until it is started; ${kept > 0 ? `${messages(kept)} kept for the next start` : "nothing waiting"}`,
-  blocked: "waits for what comes before it",
+    `not ingesting; ${kept > 0 ? `${messages(kept)} buffered for the next start` : "nothing waiting"}`,
+  blocked: "waiting on upstream",
 } as const;

@@ -22,19 +22,19 @@ const cluster = (over: Partial<Cluster>): Cluster => ({
 });
 
 test("the quorum is said in words, and nothing is made up where the store has none", () => {
-  expect(quorum(cluster({ survives: 1 }))).toBe("Survives 1 more loss of 3 voters.");
-  expect(quorum(cluster({ survives: 0 }))).toMatch(/^Survives no further loss: if one of the 3 voters/);
-  expect(quorum(cluster({ members: [member("a")] }))).toMatch(/^Survives no loss: one node/);
+  expect(quorum(cluster({ survives: 1 }))).toBe("Tolerates 1 more failure among 3 voters.");
+  expect(quorum(cluster({ survives: 0 }))).toMatch(/^No fault tolerance: if another of the 3 voters/);
+  expect(quorum(cluster({ members: [member("a")] }))).toMatch(/^No fault tolerance: there is only one voter/);
   const database = without(cluster({}), "term");
-  expect(quorum(database)).toMatch(/no quorum of its own/);
+  expect(quorum(database)).toMatch(/is an external database/);
 });
 
 test("a lost quorum is not described as one more loss away", () => {
   const heard = (name: string) => ({ ...member(name), heard_ms_ago: 0 });
   const lost = cluster({ writable: false, members: [heard("a"), member("b"), member("c")] });
-  expect(quorum(lost)).toMatch(/^Quorum lost: this node reaches 1 of 3 voters, and 2 are needed/);
+  expect(quorum(lost)).toMatch(/^Quorum lost: this node reaches 1 of 3 voters, but needs 2/);
   const electing = cluster({ writable: false, members: [heard("a"), heard("b"), member("c")] });
-  expect(quorum(electing)).toMatch(/^Survives no further loss/);
+  expect(quorum(electing)).toMatch(/^No fault tolerance: if another/);
 });
 
 const backlog = (stream: string, over: Partial<Backlog>): Backlog => ({

@@ -22,7 +22,7 @@ const cluster = (over: Partial<Cluster>): Cluster => ({
 test("a quorum is told in words", () => {
   expect(quorum(cluster({}))).toEqual({
     alarming: false,
-    sentence: "3 of 3 nodes, survives 1 more loss, led by a",
+    sentence: "3 of 3 nodes, tolerates 1 more failure, leader a",
   });
 });
 
@@ -30,8 +30,8 @@ test("D6: a node that nobody hears is not counted on, and what is not known is n
   const members = [member("a", 0), member("b", 9_000), member("c", null)];
   const said = quorum(cluster({ members, survives: 0, leader: null, writable: false }));
   expect(said.alarming).toBe(true);
-  expect(said.sentence).toContain("1 of 3 nodes, quorum lost, no leader is known. Nothing can be changed");
-  expect(said.sentence).toMatch(/^b, c do not answer\. 1 of 3/);
+  expect(said.sentence).toContain("1 of 3 nodes, quorum lost, no known leader. The cluster is read-only");
+  expect(said.sentence).toMatch(/^b, c are unreachable\. 1 of 3/);
 });
 
 test("one node alone, and nodes on a database, claim no quorum", () => {
@@ -41,5 +41,5 @@ test("one node alone, and nodes on a database, claim no quorum", () => {
     survives: 0,
     members: [member("a", 0, false), member("b", 5, false)],
   });
-  expect(quorum(shared)).toEqual({ alarming: false, sentence: "2 nodes on one database" });
+  expect(quorum(shared)).toEqual({ alarming: false, sentence: "2 nodes sharing a database" });
 });

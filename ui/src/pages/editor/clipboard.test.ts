@@ -13,7 +13,7 @@ const document = {
 test("nodes come with their notes, below what is there", () => {
   const part = pasted(copied({ graph: graphOf(document), notes: [note] }));
   if (!part) throw new Error("nothing was read");
-  expect(sizeOf(part)).toBe("1 node, 1 note");
+  expect(sizeOf(part)).toBe("1 step, 1 note");
   const { document: grown, ids } = pastedInto(document, part);
   expect([...ids]).toEqual(["a-2"]);
   const [, mine] = notesIn(grown["notes"]);

@@ -32,7 +32,7 @@ test("only settings that have passed the test are saved, and their effect is sho
     </MantineProvider>,
   );
   const press = async (name: string) => userEvent.click(await screen.findByRole("button", { name }));
-  await userEvent.selectOptions(screen.getByLabelText("Kind"), "sqlite");
+  await userEvent.selectOptions(screen.getByLabelText("Type"), "sqlite");
   await userEvent.type(screen.getByLabelText("Connection"), "a.d");
 
   vi.mocked(testDatabase).mockRejectedValueOnce(new Error("refused")).mockResolvedValue(COPY);

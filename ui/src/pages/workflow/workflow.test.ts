@@ -9,9 +9,9 @@ import { readWorkflowSearch } from "./search";
 const read = (text: string) => parseExact(text) as JsonObject;
 
 test("a version that is saved and does not run is said in words (D4)", () => {
-  expect(versionWords(3, 2, true)).toBe("v2 runs, v3 is saved");
-  expect(versionWords(3, 3, true)).toBe("v3 runs");
-  expect(versionWords(3, 3, false)).toBe("v3 saved, none runs");
+  expect(versionWords(3, 2, true)).toBe("v2 live, v3 saved");
+  expect(versionWords(3, 3, true)).toBe("v3 live");
+  expect(versionWords(3, 3, false)).toBe("v3 saved, not live");
 });
 
 test("what the node adds is not edited, and numbers keep their digits (D13)", () => {

@@ -11,10 +11,10 @@ const refused = (status: number, detail = "") =>
 test("D16: what was to be expected is skipped, everything else has failed, each with its reason", async () => {
   expect(await attempt(() => Promise.resolve(DONE))).toEqual(DONE);
   expect(await refused(409, "sink `a` is used by `b`")).toEqual({ came: "skipped", why: "used" });
-  expect(await refused(404)).toEqual({ came: "skipped", why: "deleted meanwhile" });
-  expect(await refused(412)).toEqual({ came: "skipped", why: "changed by somebody meanwhile" });
+  expect(await refused(404)).toEqual({ came: "skipped", why: "already deleted" });
+  expect(await refused(412)).toEqual({ came: "skipped", why: "modified by another user" });
   expect(await refused(500, "disk full")).toEqual({ came: "failed", why: "disk full" });
-  expect(await refused(500)).toEqual({ came: "failed", why: "for no reason that the node tells" });
+  expect(await refused(500)).toEqual({ came: "failed", why: "unknown reason" });
 });
 
 test("of a document that is refused it is told what is wrong with it", async () => {

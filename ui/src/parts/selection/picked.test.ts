@@ -20,5 +20,5 @@ test("D16: a selection dies with its filter, and does not come back with it", ()
 test("D16: the boxes of a page select that page", () => {
   expect(toggled(names("a/1"), ["a/2", "b/7"], true)).toEqual(names("a/1", "a/2", "b/7"));
   expect(toggled(names("a/1", "a/2"), ["a/1"], false)).toEqual(names("a/2"));
-  expect(selectionText.here(50)).toBe("Select the 50 here");
+  expect(selectionText.here(50)).toBe("Select all 50 on this page");
 });

@@ -27,8 +27,6 @@ test("figures that are known have words, and a source that says nothing has no r
     { name: "retained_bytes", value: 2_097_152 },
     { name: "of_tomorrow", value: 1 },
   ];
-  expect(reportOf({ phase: "reads changes", gauges }, 0)?.figures).toEqual([
-    ["Kept for it by the server", "2.0 MiB"],
-  ]);
+  expect(reportOf({ phase: "reads changes", gauges }, 0)?.figures).toEqual([["Retained WAL", "2.0 MiB"]]);
   expect(reportOf(undefined, 0)).toBeUndefined();
 });
