@@ -1,4 +1,4 @@
-# Three nodes and a balancer on one machine. From the root of a checkout:
+# Three nodes and a load balancer on one machine. Run from the repository root:
 #
 #   docker build -t hermod .
 #   mkdir -m 700 packaging/secrets
@@ -6,19 +6,19 @@
 #   docker compose -f packaging/compose.yaml up --detach --wait
 #   docker compose -f packaging/compose.yaml exec n1 hermod setup
 #
-# Then the cluster is at http://127.0.0.1:8080.
+# The cluster is then available at http://127.0.0.1:8080.
 name: hermod
 
 x-node: &node
   image: hermod
-  # The one that was built here; a registry may have a stranger's under this name.
+  # Use the locally built image. A registry may have an unrelated image with this name.
   pull_policy: never
   secrets: [cluster]
   read_only: true
   cap_drop: [ALL]
   security_opt: ["no-new-privileges:true"]
   restart: unless-stopped
-  # Longer than `drain_timeout`.
+  # Must exceed `drain_timeout`.
   stop_grace_period: 45s
   healthcheck:
     test:
@@ -50,7 +50,7 @@ services:
     volumes: ["n3:/var/lib/hermod"]
   balancer:
     image: docker.io/library/haproxy:3.0
-    # Plain HTTP: a proxy with TLS comes in front before others reach it.
+    # Plain HTTP. Add a TLS proxy before you expose it.
     ports: ["127.0.0.1:8080:8080"]
     configs:
       - { source: balancer, target: /usr/local/etc/haproxy/haproxy.cfg }

@@ -1,4 +1,4 @@
-# Reads a CSV file once and upserts each row, as a JSON document, into a table. The table is made if it is missing.
+# Reads a CSV file once and upserts each row into a table as a JSON document. The table is created if needed.
 # Try it with: ORDERS_DB='postgres://user:password@localhost/shop' hermod run examples/templates/csv-to-postgres.yaml
 workflow:
   id: csv-to-postgres
@@ -18,7 +18,7 @@ sources:
       mode: once
 sinks:
   - id: orders-table
-    name: Table of orders
+    name: Orders table
     type: postgres
     batch:
       messages: 1000

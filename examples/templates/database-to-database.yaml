@@ -1,5 +1,5 @@
-# Copies two tables of a PostgreSQL database into another one, and then follows every change: inserts, updates, deletes.
-# Missing tables are made. Needs SHOP_DB and WAREHOUSE_DB in the environment; SHOP_DB needs `wal_level = logical`.
+# Replicates two PostgreSQL tables to another database with change data capture (CDC), creating them if needed. Set
+# SHOP_DB (a server with `wal_level = logical`) and WAREHOUSE_DB.
 workflow:
   id: database-to-database
   name: Shop to warehouse

@@ -1,8 +1,8 @@
-# Writes the rows of two tables of a PostgreSQL database, and then every change of them, as lines of JSON into files. Each line
-# says which table it is of and what was done. Needs SHOP_DB in the environment, a server with `wal_level = logical`.
+# Writes a snapshot of two PostgreSQL tables, then every change, to JSON Lines files. Each line names its table and
+# operation. Set SHOP_DB (a server with `wal_level = logical`).
 workflow:
   id: database-to-files
-  name: Changes of the shop
+  name: PostgreSQL changes to files
   nodes:
     - { id: in, type: source, ref_id: shop-changes }
     - { id: out, type: sink, ref_id: changes-file }
@@ -17,7 +17,7 @@ sources:
       tables: [public.customers, public.orders]
 sinks:
   - id: changes-file
-    name: Changes as lines of JSON
+    name: Change log file
     type: file
     config:
       filename: changes/shop.ndjson

@@ -1,5 +1,5 @@
-# Writes every new or changed order of a PostgreSQL database into a topic of Apache Kafka, each once. Rows that are there already
-# come first. Needs SHOP_DB in the environment, with `wal_level = logical`, and the topic: kafka-topics.sh --create --topic orders
+# Streams a snapshot of a PostgreSQL table, then every change, to a Kafka topic with exactly-once delivery. Set SHOP_DB
+# (a server with `wal_level = logical`), and create the topic with `kafka-topics.sh --create --topic orders`.
 workflow:
   id: database-to-kafka
   name: Orders to Kafka
@@ -10,14 +10,14 @@ workflow:
     - { id: in-out, source_id: in, target_id: out }
 sources:
   - id: all-orders
-    name: Orders as they change
+    name: Order changes
     type: postgres_cdc
     config:
       connection_string: "${env:SHOP_DB}"
       tables: [public.orders]
 sinks:
   - id: orders-topic
-    name: Topic of orders
+    name: Orders topic
     type: kafka
     config:
       brokers: [localhost:9092]

@@ -1,8 +1,8 @@
-# Keeps an index of Elasticsearch or OpenSearch equal to a table of PostgreSQL: first the rows that are there, then each change. Needs
-# SHOP_DB and SEARCH_KEY in the environment; SHOP_DB needs `wal_level = logical`.
+# Replicates a PostgreSQL table to an Elasticsearch or OpenSearch index: an initial snapshot, then every change. Set
+# SHOP_DB (a server with `wal_level = logical`) and SEARCH_KEY.
 workflow:
   id: database-to-search
-  name: Products in a search index
+  name: Products to a search index
   nodes:
     - { id: in, type: source, ref_id: products }
     - { id: out, type: sink, ref_id: products-index }
@@ -10,14 +10,14 @@ workflow:
     - { id: in-out, source_id: in, target_id: out }
 sources:
   - id: products
-    name: Products as they change
+    name: Product changes
     type: postgres_cdc
     config:
       connection_string: "${env:SHOP_DB}"
       tables: [public.products]
 sinks:
   - id: products-index
-    name: Index products
+    name: Products index
     type: elasticsearch
     config:
       url: https://search.example.com:9200

@@ -1,5 +1,5 @@
-# Sends every new or changed order of a PostgreSQL database to a web service, one POST each. Rows that are there already are
-# left out. Needs SHOP_DB and ORDERS_TOKEN in the environment; SHOP_DB needs `wal_level = logical`.
+# Posts every change to a PostgreSQL table to an HTTP endpoint, without an initial snapshot. Set SHOP_DB (a server with
+# `wal_level = logical`) and ORDERS_TOKEN.
 workflow:
   id: database-to-webhook
   name: Orders to a web service
@@ -10,7 +10,7 @@ workflow:
     - { id: in-out, source_id: in, target_id: out }
 sources:
   - id: new-orders
-    name: Orders as they change
+    name: Order changes
     type: postgres_cdc
     config:
       connection_string: "${env:SHOP_DB}"
@@ -18,7 +18,7 @@ sources:
       snapshot: never
 sinks:
   - id: orders-service
-    name: Service for orders
+    name: Orders service
     type: http
     config:
       url: https://orders.example.com/changes

@@ -1,4 +1,4 @@
-# Makes up ten messages a second and offers them to browsers and programs. Read them with
+# Generates ten messages a second and serves them as server-sent events. To read them:
 # curl -N "localhost:8080/streams/sse?stream=numbers"
 workflow:
   id: generator-to-browser
@@ -10,13 +10,13 @@ workflow:
     - { id: in-out, source_id: in, target_id: out }
 sources:
   - id: numbers
-    name: Made-up numbers
+    name: Generated numbers
     type: generator
     config:
       rate: 10
 sinks:
   - id: numbers-stream
-    name: Stream of numbers
+    name: Numbers stream
     type: sse
     config:
       stream: numbers

@@ -1,4 +1,4 @@
-# Makes up ten messages a second, a hundred in all, and prints them. Needs nothing else.
+# Generates 100 messages, ten a second, and prints them. No setup is required.
 # Try it with: hermod run examples/templates/generator-to-stdout.yaml
 workflow:
   id: generator-to-stdout
@@ -10,7 +10,7 @@ workflow:
     - { id: in-out, source_id: in, target_id: out }
 sources:
   - id: made-up
-    name: Made-up messages
+    name: Generated messages
     type: generator
     config:
       rate: 10

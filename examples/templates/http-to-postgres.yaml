@@ -1,8 +1,8 @@
-# Reads new and changed orders of a web service every minute and keeps them in a table. Needs the service at `url`, its token in SHOP_TOKEN,
-# and the address of a PostgreSQL database in ORDERS_DB. The connection test of the source shows what the service answers.
+# Polls an HTTP API every minute for new and changed orders and upserts them into PostgreSQL. Edit `url`, and set
+# SHOP_TOKEN and ORDERS_DB. The source's connection test shows the API's response.
 workflow:
   id: http-to-postgres
-  name: Orders of a web service to a table
+  name: HTTP API to PostgreSQL
   nodes:
     - { id: in, type: source, ref_id: shop-orders }
     - { id: out, type: sink, ref_id: orders-table }
@@ -10,7 +10,7 @@ workflow:
     - { id: in-out, source_id: in, target_id: out }
 sources:
   - id: shop-orders
-    name: Orders of the shop
+    name: Orders API
     type: http
     config:
       url: https://api.example.com/v1/orders
@@ -21,7 +21,7 @@ sources:
       pages: { type: cursor, path: next_cursor, parameter: cursor }
 sinks:
   - id: orders-table
-    name: Table of orders
+    name: Orders table
     type: postgres
     config:
       connection_string: "${env:ORDERS_DB}"

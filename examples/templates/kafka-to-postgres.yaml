@@ -1,8 +1,7 @@
-# Puts every record of a topic of Apache Kafka into a table of PostgreSQL, beginning with the oldest. Needs SHOP_DB in the environment, and a
-# server of the cluster at the address in `brokers`.
+# Writes every record of a Kafka topic to a PostgreSQL table, starting with the oldest. Edit `brokers`, and set SHOP_DB.
 workflow:
   id: kafka-to-postgres
-  name: Topic of orders to a table
+  name: Kafka to PostgreSQL
   nodes:
     - { id: in, type: source, ref_id: orders-topic }
     - { id: out, type: sink, ref_id: orders-table }
@@ -10,14 +9,14 @@ workflow:
     - { id: in-out, source_id: in, target_id: out }
 sources:
   - id: orders-topic
-    name: Topic of orders
+    name: Orders topic
     type: kafka
     config:
       brokers: [localhost:9092]
       topics: [orders]
 sinks:
   - id: orders-table
-    name: Table of orders
+    name: Orders table
     type: postgres
     config:
       connection_string: "${env:SHOP_DB}"

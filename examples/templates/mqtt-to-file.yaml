@@ -1,5 +1,5 @@
-# Writes what sensors send to topics below `sensors` into a file, each message a line. Needs an MQTT server at the address in `url`, for
-# example mosquitto with `persistence true`.
+# Writes messages from the MQTT topics `sensors/#` to a file, one per line. Requires a broker at `url`, such as
+# Mosquitto with `persistence true`.
 workflow:
   id: mqtt-to-file
   name: Sensors to a file

@@ -1,8 +1,7 @@
-# Puts every entry of a stream of Redis into a table of PostgreSQL, beginning with the oldest. Needs REDIS_PASSWORD and SHOP_DB in
-# the environment.
+# Writes every entry of a Redis stream to a PostgreSQL table, starting with the oldest. Set REDIS_PASSWORD and SHOP_DB.
 workflow:
   id: redis-to-postgres
-  name: Stream of orders to a table
+  name: Redis stream to PostgreSQL
   nodes:
     - { id: in, type: source, ref_id: orders-stream }
     - { id: out, type: sink, ref_id: orders-table }
@@ -10,7 +9,7 @@ workflow:
     - { id: in-out, source_id: in, target_id: out }
 sources:
   - id: orders-stream
-    name: Stream of orders
+    name: Orders stream
     type: redis
     config:
       addr: redis.example.com:6379
@@ -18,7 +17,7 @@ sources:
       stream: orders
 sinks:
   - id: orders-table
-    name: Table of orders
+    name: Orders table
     type: postgres
     config:
       connection_string: "${env:SHOP_DB}"

@@ -1,5 +1,5 @@
-# Takes signed webhooks, leaves test orders out, marks large orders, sends those on over HTTP and keeps all in a file.
-# Needs ORDERS_SECRET (the sender's signing key) and ALERTS_TOKEN in the environment.
+# Receives signed webhooks, drops test orders, tags large orders and forwards them over HTTP, and archives the orders in
+# a file. Set ORDERS_SECRET (the sender's signing key) and ALERTS_TOKEN.
 workflow:
   id: webhook-route
   name: Orders by size

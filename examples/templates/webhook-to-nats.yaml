@@ -1,8 +1,8 @@
-# Puts whatever is posted to /api/webhooks/orders into a stream of NATS, each message once. Needs a NATS server with JetStream at the
-# address in `url`, and a stream that takes `orders.new`: nats stream add ORDERS --subjects "orders.>"
+# Publishes requests posted to /api/webhooks/orders to NATS JetStream, deduplicated by message ID. Requires a server at
+# `url` and a stream for `orders.new`: `nats stream add ORDERS --subjects "orders.>"`.
 workflow:
   id: webhook-to-nats
-  name: Orders to a stream of NATS
+  name: Webhook to NATS JetStream
   nodes:
     - { id: in, type: source, ref_id: posted-orders }
     - { id: out, type: sink, ref_id: orders-stream }
@@ -16,7 +16,7 @@ sources:
       path: orders
 sinks:
   - id: orders-stream
-    name: Stream ORDERS
+    name: ORDERS stream
     type: nats
     config:
       url: nats://127.0.0.1:4222

@@ -1,8 +1,8 @@
-# Puts whatever is posted to /api/webhooks/orders into a queue of RabbitMQ, which is made if it is not there. Needs a RabbitMQ server at the
-# address in `url`; its user `guest` is let in from the same machine.
+# Publishes requests posted to /api/webhooks/orders to a RabbitMQ queue, which is created if needed. Requires a server
+# at `url`. The default user `guest` works only from localhost.
 workflow:
   id: webhook-to-rabbitmq
-  name: Orders to a queue of RabbitMQ
+  name: Webhook to RabbitMQ
   nodes:
     - { id: in, type: source, ref_id: posted-orders }
     - { id: out, type: sink, ref_id: orders-queue }
@@ -16,7 +16,7 @@ sources:
       path: orders
 sinks:
   - id: orders-queue
-    name: Queue orders
+    name: Orders queue
     type: rabbitmq_queue
     config:
       url: amqp://127.0.0.1:5672

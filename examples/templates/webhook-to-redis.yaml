@@ -1,8 +1,8 @@
-# Adds whatever is posted to /api/webhooks/orders to a stream of Redis, each order once, however often it is posted with the same
-# Idempotency-Key. Needs REDIS_PASSWORD in the environment.
+# Appends requests posted to /api/webhooks/orders to a Redis stream, deduplicated by Idempotency-Key. Set
+# REDIS_PASSWORD.
 workflow:
   id: webhook-to-redis
-  name: Posted orders to a stream
+  name: Webhook to a Redis stream
   nodes:
     - { id: in, type: source, ref_id: posted-orders }
     - { id: out, type: sink, ref_id: orders-stream }
@@ -10,13 +10,13 @@ workflow:
     - { id: in-out, source_id: in, target_id: out }
 sources:
   - id: posted-orders
-    name: Orders as they are posted
+    name: Posted orders
     type: webhook
     config:
       path: orders
 sinks:
   - id: orders-stream
-    name: Stream of orders
+    name: Orders stream
     type: redis
     config:
       addr: redis.example.com:6379

@@ -1,8 +1,8 @@
-# Puts whatever is posted to /api/webhooks/orders into objects of a bucket, in a folder for each day. Needs a service that speaks S3, such
-# as MinIO, at the address in `endpoint`, and its secret key in the variable S3_SECRET_KEY.
+# Writes requests posted to /api/webhooks/orders to a bucket, partitioned by day. Requires an S3-compatible service such
+# as MinIO at `endpoint`. Set S3_SECRET_KEY.
 workflow:
   id: webhook-to-s3
-  name: Orders to a bucket
+  name: Webhook to S3
   nodes:
     - { id: in, type: source, ref_id: posted-orders }
     - { id: out, type: sink, ref_id: order-objects }
@@ -16,7 +16,7 @@ sources:
       path: orders
 sinks:
   - id: order-objects
-    name: Bucket orders
+    name: Orders bucket
     type: s3
     config:
       endpoint: http://127.0.0.1:9000

@@ -1,8 +1,8 @@
-# Writes posted orders to PostgreSQL, and to a file while the database is away. Needs WAREHOUSE, the address of the database, in the
-# environment.
+# Writes posted orders to PostgreSQL, and fails over to a file while the database is down. Set WAREHOUSE to the
+# database's connection string.
 workflow:
   id: webhook-with-fallback
-  name: Orders to the warehouse, or aside
+  name: Webhook to PostgreSQL with failover
   nodes:
     - { id: in, type: source, ref_id: posted-orders }
     - { id: out, type: sink, ref_id: orders }
@@ -16,19 +16,19 @@ sources:
       path: orders
 sinks:
   - id: orders
-    name: Warehouse, or aside
+    name: Warehouse with fallback
     type: failover
     config:
       primary_id: warehouse
       fallback_ids: [aside]
   - id: warehouse
-    name: Table of orders
+    name: Orders table
     type: postgres
     config:
       connection_string: "${env:WAREHOUSE}"
       table: orders
   - id: aside
-    name: File for orders
+    name: Fallback file
     type: file
     config:
       filename: orders-aside.ndjson

@@ -1,4 +1,4 @@
-# Everything that is posted to /api/webhooks/orders is on disk before it is answered, and then stands in data/orders.ndjson.
+# Syncs each request posted to /api/webhooks/orders to disk before responding, then appends it to data/orders.ndjson.
 workflow:
   id: orders
   name: Orders to a file
@@ -16,7 +16,7 @@ sources:
       path: orders
 sinks:
   - id: orders-file
-    name: Orders as lines of JSON
+    name: Orders file
     type: file
     config:
       filename: data/orders.ndjson

@@ -1,4 +1,4 @@
-# Three nodes that go on when one of them dies. `image` is yours to name; then:
+# A three-node cluster that tolerates the loss of one node. Set `image`, then run:
 #
 #   head -c 32 /dev/urandom | base64 >cluster.secret
 #   kubectl create secret generic hermod-cluster --from-file=secret=cluster.secret
@@ -15,7 +15,7 @@ spec:
     - { name: http, port: 80, targetPort: http }
     - { name: grpc, port: 50051, targetPort: grpc }
 ---
-# The names by which nodes know each other, `hermod-0.hermod-nodes` and so on.
+# Headless service that gives each node a stable name, such as `hermod-0.hermod-nodes`.
 apiVersion: v1
 kind: Service
 metadata:
@@ -23,13 +23,13 @@ metadata:
   labels: { app.kubernetes.io/name: hermod }
 spec:
   clusterIP: None
-  # They have to meet before any of them is ready.
+  # Nodes must reach each other before any of them can become ready.
   publishNotReadyAddresses: true
   selector: { app.kubernetes.io/name: hermod }
   ports:
     - { name: cluster, port: 7400, targetPort: cluster }
 ---
-# With two of three the cluster goes on, with one it does not.
+# The cluster needs a quorum of two out of three nodes.
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
@@ -47,9 +47,9 @@ metadata:
   labels: { app.kubernetes.io/name: hermod }
 spec:
   serviceName: hermod-nodes
-  # Another number needs other HERMOD_PEERS when the cluster begins; later nodes come with HERMOD_JOIN.
+  # To bootstrap with a different count, update HERMOD_PEERS. Add nodes later with HERMOD_JOIN.
   replicas: 3
-  # One after the other, the first would wait for the second for ever.
+  # With ordered startup, the first pod would wait forever for the second.
   podManagementPolicy: Parallel
   selector:
     matchLabels: { app.kubernetes.io/name: hermod }
@@ -57,7 +57,7 @@ spec:
     metadata:
       labels: { app.kubernetes.io/name: hermod }
     spec:
-      # Longer than `drain_timeout` and the wait before it.
+      # Must exceed `drain_timeout` plus the preStop delay.
       terminationGracePeriodSeconds: 60
       automountServiceAccountToken: false
       enableServiceLinks: false
@@ -66,7 +66,7 @@ spec:
         runAsUser: 10001
         runAsGroup: 10001
         fsGroup: 10001
-        # `Always` would open the store's key to the group at each start, and the node refuses a key that is open to others.
+        # `Always` would make the store encryption key group-accessible at every start, and the node rejects such a key.
         fsGroupChangePolicy: OnRootMismatch
         seccompProfile: { type: RuntimeDefault }
       affinity:
@@ -89,14 +89,14 @@ spec:
               value: /run/secrets/hermod/secret
             - name: HERMOD_PEERS
               value: hermod-0=hermod-0.hermod-nodes:7400,hermod-1=hermod-1.hermod-nodes:7400,hermod-2=hermod-2.hermod-nodes:7400
-            # The volume's own directory belongs to root.
+            # The volume's root directory is owned by root.
             - name: HERMOD_DATA_DIR
               value: /var/lib/hermod/data
           ports:
             - { name: http, containerPort: 8080 }
             - { name: grpc, containerPort: 50051 }
             - { name: cluster, containerPort: 7400 }
-          # A large log takes its time to open.
+          # A large write-ahead log can take a while to open.
           startupProbe:
             httpGet: { path: /livez, port: http }
             periodSeconds: 2
@@ -112,7 +112,7 @@ spec:
             timeoutSeconds: 2
             failureThreshold: 2
           lifecycle:
-            # Until nobody sends requests here any more.
+            # Wait for the pod to be removed from the service's endpoints.
             preStop: { exec: { command: [sleep, "5"] } }
           resources:
             requests: { cpu: 250m, memory: 512Mi }

@@ -1,5 +1,5 @@
-# Alerts for nodes that Prometheus reads under the job `hermod`. `critical` is worth waking somebody, `warning` can wait
-# for the morning. Thresholds in bytes and minutes are where most begin; change them to what your machines and promises are.
+# Alerts for nodes scraped under the job `hermod`. Page on `critical`; `warning` can wait for working hours. The
+# thresholds are starting points: adjust them to your hardware and service level objectives.
 groups:
   - name: hermod
     rules:
@@ -8,38 +8,38 @@ groups:
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: "{{ $labels.instance }} does not answer"
-          description: The other nodes take its workflows over. What it had acknowledged and not delivered waits on its disk.
+          summary: "{{ $labels.instance }} is unreachable"
+          description: "Other nodes take over its workflows. Messages that it acknowledged but did not deliver remain on its disk."
           runbook_url: https://github.com/hermod-io/hermod/blob/main/docs/cluster.md#when-a-node-dies
 
-      # As its last answer to `/readyz` said, so somebody has to ask for that: a balancer does.
+      # Reflects the latest `/readyz` response, so something must poll that endpoint, such as a load balancer.
       - alert: HermodNodeNotReady
         expr: hermod_readiness_status{component=~"db|leases"} == 0
         for: 2m
         labels: { severity: critical }
         annotations:
           summary: "{{ $labels.instance }} is not ready: {{ $labels.component }}"
-          description: "`db`: data log or metadata store take no writes. `leases`: it cannot renew them, and its workflows end with them."
+          description: "`db`: the write-ahead log or metadata store is not writable. `leases`: renewals are failing, and workflows stop when their leases expire."
           runbook_url: https://github.com/hermod-io/hermod/blob/main/docs/operations.md#probes
 
-      # A workflow that fails anew each time is running in between, and each time perhaps on another node.
+      # Aggregated over time and nodes, because a crash-looping workflow runs between failures and can move.
       - alert: HermodWorkflowFailed
         expr: sum by (job) (max_over_time(hermod_worker_failed_workflows[5m])) > 0
         for: 10m
         labels: { severity: critical }
         annotations:
-          summary: Workflows fail
-          description: "`hermod workflow status` names them and the reason. They are started again by themselves."
+          summary: "Workflows are failing"
+          description: "Failed workflows restart automatically. Run `hermod workflow status` to see the cause."
           runbook_url: https://github.com/hermod-io/hermod/blob/main/docs/operations.md#when-something-is-wrong
 
-      # The node has taken them, and their source or all of their sinks have not answered yet.
+      # The node owns the workflows, but their source or all of their sinks have not responded yet.
       - alert: HermodWorkflowWaits
         expr: hermod_worker_leases_owned_total > hermod_worker_active_workflows_total
         for: 15m
         labels: { severity: warning }
         annotations:
-          summary: "Workflows of {{ $labels.instance }} have not begun"
-          description: "`hermod workflow status` says which source or sink does not answer."
+          summary: "Workflows on {{ $labels.instance }} have not started"
+          description: "Run `hermod workflow status` to see which source or sink is unreachable."
           runbook_url: https://github.com/hermod-io/hermod/blob/main/docs/cluster.md#when-nobody-runs-a-workflow
 
       - alert: HermodWorkflowStalled
@@ -50,8 +50,8 @@ groups:
         for: 5m
         labels: { severity: critical }
         annotations:
-          summary: "{{ $labels.workflow_id }} delivers nothing"
-          description: "{{ $value }} messages wait, and no sink has taken one for a quarter of an hour."
+          summary: "{{ $labels.workflow_id }} is stalled"
+          description: "{{ $value }} messages are buffered, and no sink has accepted one for 15 minutes."
           runbook_url: https://github.com/hermod-io/hermod/blob/main/docs/operations.md#when-something-is-wrong
 
       - alert: HermodSinkPaused
@@ -59,8 +59,8 @@ groups:
         for: 15m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.sink_id }} of {{ $labels.workflow_id }} is away"
-          description: It is tried again and again. Nothing is lost, and what waits for it takes room on the disk.
+          summary: "Sink {{ $labels.sink_id }} of {{ $labels.workflow_id }} is unavailable"
+          description: "The circuit breaker is open and the sink is being retried. No data is lost, but the backlog uses disk space."
           runbook_url: https://github.com/hermod-io/hermod/blob/main/docs/concepts.md#retries-and-outages
 
       - alert: HermodDeliveryLate
@@ -70,8 +70,8 @@ groups:
         for: 15m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.workflow_id }} is late"
-          description: "Messages are delivered {{ $value | humanizeDuration }} after they came."
+          summary: "{{ $labels.workflow_id }} has high delivery latency"
+          description: "The 95th percentile from ingest to delivery is {{ $value | humanizeDuration }}."
           runbook_url: https://github.com/hermod-io/hermod/blob/main/docs/concepts.md#slow-sinks
 
       - alert: HermodSourceFallsBehind
@@ -81,43 +81,43 @@ groups:
         for: 30m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.source_id }} of {{ $labels.workflow_id }} falls behind"
-          description: More comes than is read, for an hour.
+          summary: "Source {{ $labels.source_id }} of {{ $labels.workflow_id }} is falling behind"
+          description: "Source lag has been growing for an hour."
           runbook_url: https://github.com/hermod-io/hermod/blob/main/docs/concepts.md#slow-sinks
 
-      # The server keeps its log for the slot until every sink has the changes; its own disk is at stake.
+      # PostgreSQL retains WAL for the slot until every sink has confirmed the changes, which can fill its disk.
       - alert: HermodSlotGrows
         expr: hermod_source_gauge{gauge="retained_bytes"} > 10e9
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: "PostgreSQL keeps {{ $value | humanize1024 }}B for {{ $labels.source_id }}"
-          description: Its disk fills until the sinks of {{ $labels.workflow_id }} have the changes.
-          runbook_url: https://github.com/hermod-io/hermod/blob/main/docs/connectors/source-postgres_cdc.md#what-it-does
+          summary: "PostgreSQL is retaining {{ $value | humanize1024 }}B of WAL for {{ $labels.source_id }}"
+          description: "Its disk usage grows until the sinks of {{ $labels.workflow_id }} catch up."
+          runbook_url: https://github.com/hermod-io/hermod/blob/main/docs/connectors/source-postgres_cdc.md#retained-wal
 
       - alert: HermodSlotEnds
         expr: hermod_source_gauge{gauge="left_bytes"} < 2e9
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: "PostgreSQL gives up the slot of {{ $labels.source_id }} soon"
-          description: "After {{ $value | humanize1024 }}B more {{ $labels.workflow_id }} needs a new snapshot."
-          runbook_url: https://github.com/hermod-io/hermod/blob/main/docs/connectors/source-postgres_cdc.md#when-changes-are-missing
+          summary: "The replication slot of {{ $labels.source_id }} is about to be invalidated"
+          description: "After another {{ $value | humanize1024 }}B of WAL, {{ $labels.workflow_id }} will need a new snapshot."
+          runbook_url: https://github.com/hermod-io/hermod/blob/main/docs/connectors/source-postgres_cdc.md#recovering-from-missing-changes
 
       - alert: HermodDeadLetters
         expr: sum by (job, workflow_id, sink_id) (increase(hermod_engine_dead_letter_total[15m])) > 0
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.workflow_id }} has new dead letters"
-          description: "`hermod dlq groups` has their causes. Mend those, then replay."
+          description: "Run `hermod dlq groups` to see the causes. Fix them, then replay."
           runbook_url: https://github.com/hermod-io/hermod/blob/main/docs/operations.md#dead-letters
 
       - alert: HermodDeadLettersRefused
         expr: sum by (job, instance, workflow_id) (increase(hermod_engine_dead_letter_errors_total[15m])) > 0
         labels: { severity: critical }
         annotations:
-          summary: "{{ $labels.workflow_id }} cannot store its dead letters"
-          description: It goes no further until it can. The log of {{ $labels.instance }} has the reason.
+          summary: "{{ $labels.workflow_id }} cannot store dead letters"
+          description: "The workflow is blocked until it can. Check the log of {{ $labels.instance }} for the cause."
           runbook_url: https://github.com/hermod-io/hermod/blob/main/docs/operations.md#a-full-disk
 
       - alert: HermodDiskFillsUp
@@ -127,8 +127,8 @@ groups:
         for: 15m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }} has no room for messages soon"
-          description: "Disk or `data_quota` are full within four hours, or nearly are: {{ $value | humanize1024 }}B."
+          summary: "{{ $labels.instance }} is running out of disk space"
+          description: "The disk or `data_quota` is nearly full, or will be within four hours: {{ $value | humanize1024 }}B."
           runbook_url: https://github.com/hermod-io/hermod/blob/main/docs/operations.md#a-full-disk
 
       - alert: HermodDiskFull
@@ -136,14 +136,14 @@ groups:
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: "{{ $labels.instance }} has no room for messages"
-          description: Senders are answered 503, and sources are not read, until sinks have taken what waits.
+          summary: "{{ $labels.instance }} is out of disk space"
+          description: "Senders receive 503 and sources are paused until the sinks drain the backlog."
           runbook_url: https://github.com/hermod-io/hermod/blob/main/docs/operations.md#a-full-disk
 
       - alert: HermodDiskDamaged
         expr: hermod_log_damage > 0 or hermod_log_poisoned_files > 0
         labels: { severity: critical }
         annotations:
-          summary: "The drive of {{ $labels.instance }} has lost or refused data"
-          description: Copy its data directory before anything else.
+          summary: "{{ $labels.instance }} has damaged data or failed disk writes"
+          description: "Back up its data directory before you do anything else."
           runbook_url: https://github.com/hermod-io/hermod/blob/main/docs/log.md#after-damage

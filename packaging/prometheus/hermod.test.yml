@@ -1,8 +1,8 @@
-# `promtool test rules hermod.test.yml`: what each alert takes for a reason, and what it does not.
+# Checks when each alert fires. Run with `promtool test rules hermod.test.yml`.
 rule_files: [hermod.rules.yml]
 evaluation_interval: 1m
 tests:
-  - name: a node in order
+  - name: a healthy node
     interval: 1m
     input_series:
       - { series: 'up{job="hermod",instance="n1"}', values: 1x120 }
@@ -23,12 +23,12 @@ tests:
       - { expr: 'count(ALERTS{alertstate="firing"})', eval_time: 40m, exp_samples: [] }
       - { expr: 'count(ALERTS{alertstate="firing"})', eval_time: 2h, exp_samples: [] }
 
-  - name: everything at once
+  - name: all alerts firing
     interval: 1m
     input_series:
       - { series: 'up{job="hermod",instance="n2"}', values: 0x120 }
       - { series: 'hermod_readiness_status{job="hermod",instance="n1",component="db"}', values: 0x120 }
-      # It runs in between, on one node and on the other.
+      # A crash-looping workflow that moves between two nodes.
       - { series: 'hermod_worker_failed_workflows{job="hermod",instance="n1",worker_id="n1"}', values: 1 0 0 0 0 0 1 0 0 0 0 0 1 0 0 0 0 0 1 0 0 0 0 0 1 0 0 0 0 0 1 }
       - { series: 'hermod_worker_failed_workflows{job="hermod",instance="n3",worker_id="n3"}', values: 0 0 0 1 0 0 0 0 0 1 0 0 0 0 0 1 0 0 0 0 0 1 0 0 0 0 0 1 0 0 0 }
       - { series: 'hermod_worker_leases_owned_total{job="hermod",instance="n1",worker_id="n1"}', values: 2x120 }
@@ -65,7 +65,7 @@ tests:
           - { labels: '{alertname="HermodDeadLettersRefused"}', value: 1 }
           - { labels: '{alertname="HermodDiskFull"}', value: 1 }
           - { labels: '{alertname="HermodDiskDamaged"}', value: 1 }
-      # What is told by how it goes takes longer.
+      # Trend-based alerts take longer to fire.
       - expr: 'count by (alertname) (ALERTS{alertstate="firing",alertname=~"HermodSourceFallsBehind|HermodDiskFillsUp"})'
         eval_time: 2h
         exp_samples:
@@ -77,6 +77,6 @@ tests:
         exp_alerts:
           - exp_labels: { job: hermod, instance: n1, workflow_id: w, severity: critical }
             exp_annotations:
-              summary: w delivers nothing
-              description: 9 messages wait, and no sink has taken one for a quarter of an hour.
+              summary: w is stalled
+              description: 9 messages are buffered, and no sink has accepted one for 15 minutes.
               runbook_url: https://github.com/hermod-io/hermod/blob/main/docs/operations.md#when-something-is-wrong
