@@ -3,11 +3,12 @@ manual="$(dirname "$0")"
 . "$manual/prelude.sh"
 touch .names
 [[ ! -e "$manual/$PAGE.sh" ]] || . "$manual/$PAGE.sh"
-for ((number = 1; ; number++)); do
-    [[ -e "block-$number" ]] || break
-    if declare -F "before_$number" >/dev/null; then "before_$number"; fi
-    sed -f .names "block-$number" >block
-    echo "--- block $number" >&2
+for ((block_number = 1; ; block_number++)); do
+    [[ -e "block-$block_number" ]] || break
+    if declare -F "before_$block_number" >/dev/null; then "before_$block_number"; fi
+    sed -f .names "block-$block_number" >block
+    echo "--- block $block_number" >&2
     . ./block
 done
+if declare -F after >/dev/null; then after; fi
 end_node
