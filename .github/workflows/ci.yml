@@ -19,6 +19,7 @@ jobs:
       - uses: actions/checkout@v4
       - name: Rust
         run: rustup toolchain install 1.95 --profile minimal --component rustfmt,clippy && rustup default 1.95
+      - uses: mamba-org/setup-micromamba@v2
       - name: Lint and test
         run: bash .ci/run
 
@@ -30,7 +31,7 @@ jobs:
       - name: Rust
         run: rustup toolchain install 1.95 --profile minimal && rustup default 1.95
       - name: Advisories
-        run: scripts/tool cargo-deny cargo-deny 0.20.2 && scripts/advisories
+        run: scripts/tool cargo-deny cargo-deny 0.19.0 && scripts/advisories
 
   docs:
     runs-on: ubuntu-24.04
