@@ -1,6 +1,6 @@
 for n in 1 2 3; do ip addr add "10.0.0.$n/32" dev lo; done
 name /var/lib/hermod "$PWD/n1"
-# The page shows the first of three nodes; the others are started as it says. Here all share one machine, so each has a port.
+# The page shows the first of three nodes. The other two run on the same host here, so each needs its own port.
 before_2() {
     (
         until [[ -s cluster.secret ]]; do sleep 0.1; done
@@ -11,11 +11,11 @@ before_2() {
         done
     ) &
 }
-# A backlog that was left behind takes a node that is lost and comes back: `node/tests/main/cluster.rs` has one.
+# An orphaned backlog needs a node that fails and returns, which `node/tests/main/cluster.rs` covers.
 before_3() {
     hermod() { "$PROGRAM" "$1" "$2" --help | grep -q "${3:-Usage}"; }
 }
-# An API node and a worker beside each other.
+# An API node and a worker on the same host.
 before_4() {
     end_node
     pkill -KILL hermod || true

@@ -1,4 +1,4 @@
-# The machine of the reader is this directory.
+# This directory stands in for the reader's host.
 mkdir -p target/dist bin system etc state
 ln -s "$PROGRAM" target/dist/hermod
 name /usr/local/bin "$PWD/bin"
@@ -9,13 +9,13 @@ name /var/lib/hermod "$PWD/state"
 # `packaging/debian/test` installs the package.
 apt() { [[ "$*" == 'install ./target/dist/hermod_'*.deb ]]; }
 useradd() { [[ "$*" == *' hermod' ]]; }
-# A node answers probes before it says that it is ready.
+# A node responds to probes before it logs that it is ready.
 journalctl() { until_true grep 'ready' node.log; }
 systemctl() {
     case "$1" in
     daemon-reload) grep -q '^ExecStart=/usr/local/bin/hermod$' system/hermod.service ;;
     start | enable)
-        # As the unit says.
+        # Use the unit's environment.
         eval "export $(sed -n 's/^Environment=//p' system/hermod.service | sed "s|/var/lib/hermod|$PWD/state|")"
         node bin/hermod
         ;;
