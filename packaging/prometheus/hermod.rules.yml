@@ -10,7 +10,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} is unreachable"
           description: "Other nodes take over its workflows. Messages that it acknowledged but did not deliver remain on its disk."
-          runbook_url: https://github.com/hermod-io/hermod/blob/main/docs/cluster.md#when-a-node-dies
+          runbook_url: https://github.com/hermod-io/hermod/blob/main/docs/cluster.md#failover
 
       # Reflects the latest `/readyz` response, so something must poll that endpoint, such as a load balancer.
       - alert: HermodNodeNotReady
@@ -20,7 +20,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} is not ready: {{ $labels.component }}"
           description: "`db`: the write-ahead log or metadata store is not writable. `leases`: renewals are failing, and workflows stop when their leases expire."
-          runbook_url: https://github.com/hermod-io/hermod/blob/main/docs/operations.md#probes
+          runbook_url: https://github.com/hermod-io/hermod/blob/main/docs/monitoring.md#health-checks
 
       # Aggregated over time and nodes, because a crash-looping workflow runs between failures and can move.
       - alert: HermodWorkflowFailed
@@ -30,7 +30,7 @@ groups:
         annotations:
           summary: "Workflows are failing"
           description: "Failed workflows restart automatically. Run `hermod workflow status` to see the cause."
-          runbook_url: https://github.com/hermod-io/hermod/blob/main/docs/operations.md#when-something-is-wrong
+          runbook_url: https://github.com/hermod-io/hermod/blob/main/docs/troubleshooting.md#messages-are-not-delivered
 
       # The node owns the workflows, but their source or all of their sinks have not responded yet.
       - alert: HermodWorkflowWaits
@@ -40,7 +40,7 @@ groups:
         annotations:
           summary: "Workflows on {{ $labels.instance }} have not started"
           description: "Run `hermod workflow status` to see which source or sink is unreachable."
-          runbook_url: https://github.com/hermod-io/hermod/blob/main/docs/cluster.md#when-nobody-runs-a-workflow
+          runbook_url: https://github.com/hermod-io/hermod/blob/main/docs/cluster.md#unassigned-workflows
 
       - alert: HermodWorkflowStalled
         expr: |
@@ -52,7 +52,7 @@ groups:
         annotations:
           summary: "{{ $labels.workflow_id }} is stalled"
           description: "{{ $value }} messages are buffered, and no sink has accepted one for 15 minutes."
-          runbook_url: https://github.com/hermod-io/hermod/blob/main/docs/operations.md#when-something-is-wrong
+          runbook_url: https://github.com/hermod-io/hermod/blob/main/docs/troubleshooting.md#messages-are-not-delivered
 
       - alert: HermodSinkPaused
         expr: hermod_engine_sink_breaker > 0
@@ -110,7 +110,7 @@ groups:
         annotations:
           summary: "{{ $labels.workflow_id }} has new dead letters"
           description: "Run `hermod dlq groups` to see the causes. Fix them, then replay."
-          runbook_url: https://github.com/hermod-io/hermod/blob/main/docs/operations.md#dead-letters
+          runbook_url: https://github.com/hermod-io/hermod/blob/main/docs/operations.md#dead-letter-queue-dlq
 
       - alert: HermodDeadLettersRefused
         expr: sum by (job, instance, workflow_id) (increase(hermod_engine_dead_letter_errors_total[15m])) > 0
@@ -118,7 +118,7 @@ groups:
         annotations:
           summary: "{{ $labels.workflow_id }} cannot store dead letters"
           description: "The workflow is blocked until it can. Check the log of {{ $labels.instance }} for the cause."
-          runbook_url: https://github.com/hermod-io/hermod/blob/main/docs/operations.md#a-full-disk
+          runbook_url: https://github.com/hermod-io/hermod/blob/main/docs/operations.md#full-disk-and-backpressure
 
       - alert: HermodDiskFillsUp
         expr: |
@@ -129,7 +129,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} is running out of disk space"
           description: "The disk or `data_quota` is nearly full, or will be within four hours: {{ $value | humanize1024 }}B."
-          runbook_url: https://github.com/hermod-io/hermod/blob/main/docs/operations.md#a-full-disk
+          runbook_url: https://github.com/hermod-io/hermod/blob/main/docs/operations.md#full-disk-and-backpressure
 
       - alert: HermodDiskFull
         expr: hermod_log_full == 1
@@ -138,7 +138,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} is out of disk space"
           description: "Senders receive 503 and sources are paused until the sinks drain the backlog."
-          runbook_url: https://github.com/hermod-io/hermod/blob/main/docs/operations.md#a-full-disk
+          runbook_url: https://github.com/hermod-io/hermod/blob/main/docs/operations.md#full-disk-and-backpressure
 
       - alert: HermodDiskDamaged
         expr: hermod_log_damage > 0 or hermod_log_poisoned_files > 0
@@ -146,4 +146,4 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has damaged data or failed disk writes"
           description: "Back up its data directory before you do anything else."
-          runbook_url: https://github.com/hermod-io/hermod/blob/main/docs/log.md#after-damage
+          runbook_url: https://github.com/hermod-io/hermod/blob/main/docs/log.md#recovering-from-corruption

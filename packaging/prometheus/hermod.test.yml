@@ -79,4 +79,4 @@ tests:
             exp_annotations:
               summary: w is stalled
               description: 9 messages are buffered, and no sink has accepted one for 15 minutes.
-              runbook_url: https://github.com/hermod-io/hermod/blob/main/docs/operations.md#when-something-is-wrong
+              runbook_url: https://github.com/hermod-io/hermod/blob/main/docs/troubleshooting.md#messages-are-not-delivered
