@@ -1,4 +1,4 @@
-/** What the browser of the tests lacks, and components ask for. */
+/** Polyfills for browser APIs that jsdom lacks. */
 window.matchMedia = (query) =>
   ({
     matches: false,
@@ -7,16 +7,16 @@ window.matchMedia = (query) =>
     removeEventListener: () => undefined,
   }) as unknown as MediaQueryList;
 
-/** Fields that grow with their text listen for fonts. */
+/** Autosizing inputs listen for font events. */
 Object.defineProperty(document, "fonts", { value: new EventTarget(), configurable: true });
 
-/** The client asks by path alone, as a page may; outside a browser a request needs a host. */
+/** The client uses relative URLs, but outside a browser a request needs a host. */
 class PageRequest extends Request {
   constructor(input: RequestInfo | URL, init?: RequestInit) {
     super(typeof input === "string" ? new URL(input, "http://node") : input, init);
   }
 }
-// This runs before each file, and files share a page.
+// This setup runs before each test file, and files share globals.
 if (Request.name !== PageRequest.name) {
   globalThis.Request = PageRequest;
 }

@@ -13,7 +13,7 @@ import { makeRouter } from "./app/router";
 import { meQuery } from "./app/session";
 import { theme } from "./app/theme";
 
-/** A session that has ended is noticed wherever it is: the page asks to log in again, and comes back. */
+/** On any request that finds the session expired, redirects to the login page and back. */
 function onFailure(error: unknown): void {
   if (asProblem(error).status !== 401) return;
   const { pathname, href } = router.state.location;
@@ -28,7 +28,7 @@ const client = new QueryClient({
   defaultOptions: {
     queries: {
       staleTime: 5_000,
-      // A refusal stays one; a node that is away comes back.
+      // Error responses are final, but an unreachable node may come back.
       retry: (count, error) => asProblem(error).isUnreachable && count < 2,
       refetchOnWindowFocus: true,
     },
@@ -36,7 +36,7 @@ const client = new QueryClient({
 });
 const router = makeRouter(client);
 
-// Who is logged in and the page itself are asked for at once, not one after the other. Whoever needs them sees what failed.
+// Load the current user and the page in parallel. Consumers handle the errors.
 client.query(meQuery).catch(noop);
 const [routes] = router.getMatchedRoutes(window.location.pathname);
 for (const route of routes) router.loadRouteChunk(route)?.catch(noop);

@@ -5,7 +5,7 @@ export type Alert = Schemas["Alert"];
 export type Notice = Schemas["Notice"];
 export type TestResult = Schemas["TestResult"];
 
-/** How often the page looks again. */
+/** Polling interval. */
 const EVERY = 5_000;
 
 export const alertsQuery = queryOptions({
@@ -25,7 +25,7 @@ export const rulesQuery = queryOptions({
   queryFn: () => data(api.GET("/api/alerts/rules")),
 });
 
-/** Tells nobody of an alert for a time such as `4h`. */
+/** Suppresses notifications for an alert for a duration such as `4h`. */
 export const silence = (id: string, time: string) =>
   data(api.POST("/api/alerts/{id}/silence", { params: { ...own, path: { id } }, body: { for: time } }));
 

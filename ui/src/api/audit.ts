@@ -2,7 +2,7 @@ import { infiniteQueryOptions } from "@tanstack/react-query";
 import { isLosslessNumber, parse } from "lossless-json";
 import { api, data } from "./client";
 
-/** What the node narrows its journal by. */
+/** Server-side audit log filters. */
 export interface AuditFilter {
   readonly user?: string;
   readonly action?: string;
@@ -12,7 +12,7 @@ export interface AuditFilter {
   readonly until_ms?: number;
 }
 
-/** An entry of the journal. Numbers in its details keep their digits. */
+/** An audit log entry. Numbers in its details keep full precision. */
 export interface AuditEntry {
   readonly sequence: number;
   readonly at: string;
@@ -35,7 +35,7 @@ interface Read {
 
 const number = (value: unknown): number => Number(isLosslessNumber(value) ? value.value : value);
 
-/** Reads a page of the journal without rounding what stands in details. */
+/** Parses a page of the audit log without rounding numbers. */
 export function auditPage(text: string): AuditPage {
   const read = parse(text) as Read;
   return {
@@ -44,7 +44,7 @@ export function auditPage(text: string): AuditPage {
   };
 }
 
-/** The journal, newest first; each page begins where the one before ended. */
+/** The audit log, newest first, with cursor pagination. */
 export const auditQuery = (filter: AuditFilter) =>
   infiniteQueryOptions({
     queryKey: ["audit", filter],
@@ -56,7 +56,7 @@ export const auditQuery = (filter: AuditFilter) =>
       return auditPage(text);
     },
     getNextPageParam: (page) => page.next,
-    // Reading on must not be thrown back by a window that gets the focus.
+    // A refetch on window focus would reset the reader's position.
     refetchOnWindowFocus: false,
     staleTime: 60_000,
   });

@@ -6,12 +6,12 @@ export type Schemas = components["schemas"];
 
 let csrf = "";
 
-/** Takes over the token that every change has to show; it is bound to the session. */
+/** Sets the session's CSRF token, which every mutating request must send. */
 export function setCsrf(token: string | null | undefined): void {
   csrf = token ?? "";
 }
 
-/** Adds the token to changes. */
+/** Adds the CSRF token to mutating requests. */
 const guard: Middleware = {
   onRequest({ request }) {
     if (request.method !== "GET" && csrf !== "") request.headers.set("X-CSRF-Token", csrf);
@@ -31,7 +31,7 @@ const client = createClient<paths>({
 });
 client.use(guard);
 
-/** The typed client: `api.GET("/api/workflows", …)`. Its answers go through `data` or `whole`. */
+/** The typed API client: `api.GET("/api/workflows", …)`. Unwrap responses with `data` or `versioned`. */
 export const api = client;
 
 interface Answer<T> {
@@ -40,10 +40,10 @@ interface Answer<T> {
   response: Response;
 }
 
-/** The header that the node itself adds, so callers do not give it; see `guard`. */
+/** Placeholder for the CSRF header, which `guard` fills in. */
 export const own = { header: { "X-CSRF-Token": "" } } as const;
 
-/** A body that goes out as it was written, digit by digit. */
+/** Sends a request body verbatim, so that numbers keep full precision. */
 export const asWritten = (text: string) => ({
   body: text as never,
   bodySerializer: (body: unknown) => body as string,
@@ -55,14 +55,14 @@ function refusal(answer: Answer<unknown>): Problem {
   return new Problem(answer.response.status, shape);
 }
 
-/** Returns what was answered, or throws the refusal. */
+/** Returns the response body, or throws the API error. */
 export async function data<T>(asked: Promise<Answer<T>>): Promise<T> {
   const answer = await asked;
   if (!answer.response.ok) throw refusal(answer);
   return answer.data as T;
 }
 
-/** Returns what was answered with its version, for a change that is based on it. */
+/** Returns the response body and its ETag, for a conditional update. */
 export async function versioned<T>(asked: Promise<Answer<T>>): Promise<{ document: T; etag: string }> {
   const answer = await asked;
   if (!answer.response.ok) throw refusal(answer);

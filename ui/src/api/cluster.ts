@@ -6,18 +6,18 @@ export type Member = Schemas["Member"];
 export type Worker = Schemas["WorkerView"];
 export type Backlog = Schemas["Backlog"];
 
-/** So often it is asked while the page is looked at. */
+/** Polling interval while the page is visible. */
 const ASKED_EVERY_MS = 2_000;
 
-/** A question that hangs for so long is given up, so that the next can be asked. */
+/** Request timeout, so that a hung request does not block the next poll. */
 const GIVEN_UP_MS = 5_000;
 
-/** A page that watches asks again by itself; a question that fails is told at once. */
+/** Polling retries by itself, so a failed request is reported immediately. */
 const watched = { refetchInterval: ASKED_EVERY_MS, retry: false, staleTime: 1_000 } as const;
 
 const until = (signal: AbortSignal) => AbortSignal.any([signal, AbortSignal.timeout(GIVEN_UP_MS)]);
 
-/** The cluster as this node knows it; asked oftener, so that a lost node is told within three seconds. */
+/** This node's view of the cluster. Polled faster, so that a lost node shows within three seconds. */
 export const clusterQuery = queryOptions({
   queryKey: ["cluster"],
   ...watched,
@@ -32,14 +32,14 @@ export const workersQuery = queryOptions({
   queryFn: ({ signal }) => data(api.GET("/api/workers", { signal: until(signal) })),
 });
 
-/** What waits on the disks of nodes. */
+/** The backlogs on each node's disk. */
 export const backlogsQuery = queryOptions({
   queryKey: ["backlogs"],
   ...watched,
   queryFn: ({ signal }) => data(api.GET("/api/backlogs", { signal: until(signal) })),
 });
 
-/** A page of the workflows, for who holds them. */
+/** A page of workflows with their lease owners. */
 export const leasesQuery = (page: number, limit: number) =>
   queryOptions({
     queryKey: ["workflows", "leases", page, limit],
@@ -48,15 +48,15 @@ export const leasesQuery = (page: number, limit: number) =>
       data(api.GET("/api/workflows", { params: { query: { page, limit } }, signal: until(signal) })),
   });
 
-/** Makes a node the leader. */
+/** Transfers leadership to a node. */
 export const lead = (name: string) =>
   data(api.POST("/api/cluster/nodes/{name}/lead", { params: { ...own, path: { name } } }));
 
-/** Takes a node out of the cluster. */
+/** Removes a node from the cluster. */
 export const removeNode = (name: string) =>
   data(api.DELETE("/api/cluster/nodes/{name}", { params: { ...own, path: { name } } }));
 
-/** Lets a worker give its workflows away, or take some again. */
+/** Drains a worker, or lets it accept workflows again. */
 export const setDraining = (id: string, draining: boolean) => {
   const params = { ...own, path: { id } };
   return draining
@@ -64,6 +64,6 @@ export const setDraining = (id: string, draining: boolean) => {
     : data(api.POST("/api/workers/{id}/resume", { params }));
 };
 
-/** Gives up what waits in a stream whose node does not come back. */
+/** Abandons the backlog of a stream whose node will not come back. */
 export const declareLost = (body: Schemas["Loss"]) =>
   data(api.POST("/api/backlogs/declare-lost", { params: own, body }));

@@ -5,13 +5,13 @@ import { api, asWritten, data, own, versioned, type Schemas } from "./client";
 import type { ListQuery } from "./lists";
 import { asProblem } from "./problem";
 
-/** Which end of workflows. */
+/** Whether a connection is a source or a sink. */
 export type Side = "sources" | "sinks";
 export type Connection = Schemas["ConnectionView"];
 export type Connector = Schemas["Connector"];
 export type Probe = Schemas["Probe"];
 
-/** What is asked for at either end; the operations are the same. */
+/** API paths for sources and sinks, which support the same operations. */
 const PATHS = {
   sources: {
     all: "/api/sources",
@@ -29,7 +29,7 @@ const PATHS = {
   },
 } as const;
 
-/** The operations of either end, as `capabilities` names them. */
+/** Operation IDs for each side, as listed in `capabilities`. */
 export const OPERATIONS = {
   sources: {
     create: "createSource",
@@ -47,7 +47,7 @@ export const OPERATIONS = {
   },
 } as const;
 
-/** A source or sink as it was read, with the version that a change is based on. */
+/** A loaded source or sink, with the ETag that updates are based on. */
 export interface HeldConnection {
   readonly document: JsonObject;
   readonly etag: string;
@@ -69,7 +69,7 @@ export const connectorsQuery = queryOptions({
   queryFn: async () => (await data(api.GET("/api/connectors"))).data,
 });
 
-/** One type of source or sink: all of them take as much as the rest of a page. */
+/** Loads a single connector, because the full list is as large as the rest of a page. */
 export const connectorQuery = (direction: "source" | "sink", type: string) =>
   queryOptions({
     queryKey: ["connector", direction, type],
@@ -78,7 +78,7 @@ export const connectorQuery = (direction: "source" | "sink", type: string) =>
       data(api.GET("/api/connectors/{direction}/{type}", { params: { path: { direction, type } } })),
   });
 
-/** The whole document of what a list shows; its type names only what each has. */
+/** A list row as a full document. Its type declares only the common fields. */
 export const documentOf = (row: Connection) => row as unknown as JsonObject;
 
 export const connectionsQuery = (side: Side, query: ListQuery) =>
@@ -97,7 +97,7 @@ export async function readConnection(side: Side, id: string): Promise<HeldConnec
 export const connectionQuery = (side: Side, id: string) =>
   queryOptions({ queryKey: [side, "one", id], queryFn: () => readConnection(side, id) });
 
-/** Where the node takes what is pushed to a source. */
+/** The address at which a push source receives messages. */
 export const addressQuery = (id: string) =>
   queryOptions({
     queryKey: ["sources", "one", id, "address"],
@@ -105,7 +105,7 @@ export const addressQuery = (id: string) =>
     staleTime: 60_000,
   });
 
-/** The ids of the workflows that use a source or sink. */
+/** The IDs of the workflows that use a source or sink. */
 export const usersOf = async (side: Side, id: string) =>
   (await data(api.GET(PATHS[side].users, { params: { path: { id } } }))).workflows;
 
@@ -114,7 +114,7 @@ export const usersQuery = (side: Side, id: string) =>
 
 const matching = (etag: string) => ({ header: { ...own.header, "If-Match": etag } });
 
-/** A document as text, without spaces at the ends of its name. */
+/** Serializes a document with its name trimmed. */
 function written(document: JsonObject) {
   const name = document["name"];
   return asWritten(printExact(typeof name === "string" ? { ...document, name: name.trim() } : document));
@@ -123,10 +123,10 @@ function written(document: JsonObject) {
 export const createConnection = (side: Side, document: JsonObject) =>
   data(api.POST(PATHS[side].all, { params: own, ...written(document) }));
 
-/** Names that are tried for a source or sink before somebody is asked. */
+/** Maximum number of IDs to try before asking the user. */
 const NAMES_MAX = 20;
 
-/** Makes a source or sink under the first of `orders`, `orders-2`, … that is free. */
+/** Creates a source or sink under the first free ID of `orders`, `orders-2`, … */
 export async function createNamed(side: Side, document: JsonObject, wanted: string) {
   for (let at = 1; ; at += 1) {
     const id = at === 1 ? wanted : `${wanted}-${at}`;
@@ -138,7 +138,7 @@ export async function createNamed(side: Side, document: JsonObject, wanted: stri
   }
 }
 
-/** Saves a change on top of the version that it is based on; refused with 412 if there is a later one. */
+/** Updates a source or sink. Fails with 412 if a newer version exists. */
 export const updateConnection = (side: Side, id: string, document: JsonObject, etag: string) =>
   data(
     api.PUT(PATHS[side].one, {
@@ -147,7 +147,7 @@ export const updateConnection = (side: Side, id: string, document: JsonObject, e
     }),
   );
 
-/** Saves an edit. It goes on top of other tags that were given since it began; any other change is a conflict. */
+/** Saves an edit. Concurrent tag changes are merged; any other concurrent change is a conflict. */
 export async function saveEdit(
   side: Side,
   id: string,
@@ -167,10 +167,10 @@ export async function saveEdit(
 export const deleteConnection = (side: Side, id: string, etag: string) =>
   data(api.DELETE(PATHS[side].one, { params: { path: { id }, ...matching(etag) } }));
 
-/** Tries what stands in the form; secrets that are not typed anew are those that are kept. */
+/** Tests the form's configuration. Secrets that were not retyped use their stored values. */
 export const testConnection = (side: Side, document: JsonObject) =>
   data(api.POST(PATHS[side].test, { params: own, ...asWritten(printExact(document)) }));
 
-/** Tests a source or sink as it is saved. */
+/** Tests the saved configuration of a source or sink. */
 export const testSaved = (side: Side, id: string) =>
   data(api.POST(PATHS[side].saved, { params: { path: { id }, ...own } }));

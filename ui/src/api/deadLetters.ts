@@ -5,41 +5,41 @@ export type DeadLetter = Schemas["DeadLetter"];
 export type DeadLetterPage = Schemas["DeadLetterPage"];
 export type Selection = Schemas["Selection"];
 export type Job = Schemas["Job"];
-/** Why messages of one workflow were not delivered. */
+/** A group of one workflow's dead letters that share a cause. */
 export type Cause = Schemas["LetterGroup"];
 export type Causes = Schemas["LetterGroups"];
 export type Replacement = Schemas["Payload"];
 
-/** What can be done with dead letters. */
+/** A bulk action on dead letters. */
 export type Action = Job["action"];
 
-/** What the node can narrow dead letters by. */
+/** Server-side dead letter filters. */
 export interface LetterFilter {
   readonly node?: string;
-  /** The sink or node of the graph at which they failed. */
+  /** The sink or step where the messages failed. */
   readonly origin?: string;
   readonly kind?: string;
-  /** As a cause has it: what differs from message to message is left out. */
+  /** The cause's normalized reason, without message-specific parts. */
   readonly reason?: string;
-  /** Id of the message. */
+  /** The message ID. */
   readonly message?: string;
-  /** What stands in its id, key or payload. */
+  /** Text to find in the ID, key or payload. */
   readonly contains?: string;
   readonly closed?: boolean;
 }
 
 interface Piece {
-  /** Only numbers from this on. */
+  /** The lowest sequence number to return. */
   readonly from?: number;
-  /** So many of each node at most. */
+  /** Maximum results per node. */
   readonly limit: number;
 }
 
-/** A piece of a workflow's dead letters, from the disks of all nodes that answer. */
+/** A page of a workflow's dead letters, from every node that responds. */
 export const lettersQuery = (workflow: string, filter: LetterFilter, piece: Piece) =>
   queryOptions({
     queryKey: ["dead-letters", workflow, "list", filter, piece] as const,
-    // The page before stays while the next comes; what another filter has found does not.
+    // Keep the previous page while the next one loads, but not results of a different filter.
     placeholderData: (before, asked) =>
       asked?.queryKey[1] === workflow && JSON.stringify(asked.queryKey[3]) === JSON.stringify(filter)
         ? before
@@ -52,7 +52,7 @@ export const lettersQuery = (workflow: string, filter: LetterFilter, piece: Piec
       ),
   });
 
-/** Why messages were not delivered, the commonest cause first: of one workflow, or of all with one question. */
+/** Dead letter causes, most frequent first, for one workflow or for all in a single request. */
 export const causesQuery = (workflow?: string) =>
   queryOptions({
     queryKey: ["dead-letters", workflow ?? "", "causes"],
@@ -74,7 +74,7 @@ export const letterQuery = (workflow: string, node: string, seq: number) =>
       ),
   });
 
-/** Puts one back, with another payload where one is given. */
+/** Replays a dead letter, optionally with a replacement payload. */
 export const replayLetter = (
   workflow: string,
   { node, seq }: Pick<DeadLetter, "node" | "seq">,
@@ -87,7 +87,7 @@ export const replayLetter = (
     }),
   );
 
-/** Drops one for good. */
+/** Permanently discards a dead letter. */
 export const discardLetter = (workflow: string, { node, seq }: Pick<DeadLetter, "node" | "seq">) =>
   data(
     api.POST("/api/workflows/{id}/dead-letters/discard", {
@@ -96,7 +96,7 @@ export const discardLetter = (workflow: string, { node, seq }: Pick<DeadLetter, 
     }),
   );
 
-/** Has the node replay or discard many, one after the other. */
+/** Starts a server-side job that replays or discards dead letters in sequence. */
 export const beginJob = (workflow: string, body: Schemas["JobDraft"]) =>
   data(
     api.POST("/api/workflows/{id}/dead-letters/jobs", { params: { ...own, path: { id: workflow } }, body }),
@@ -105,10 +105,10 @@ export const beginJob = (workflow: string, body: Schemas["JobDraft"]) =>
 export const cancelJob = (id: string) =>
   data(api.POST("/api/jobs/{id}/cancel", { params: { ...own, path: { id } } }));
 
-/** So often somebody who waits for a job is told how far it is. */
+/** Polling interval for job progress. */
 const WATCHED_MS = 1_000;
 
-/** Jobs that run and those that have ended; the node keeps them, so that a page that is opened anew finds them. */
+/** Running and finished jobs. The server stores them, so they survive a page reload. */
 export const jobsQuery = (workflow?: string) =>
   queryOptions({
     queryKey: ["jobs", workflow ?? ""],
@@ -119,10 +119,10 @@ export const jobsQuery = (workflow?: string) =>
       state.data?.some((job) => job.state === "running") ? WATCHED_MS : 10_000,
   });
 
-/** So many letters of a node are looked at for those that a job has put back in vain. */
+/** Maximum dead letters per node to scan for replays that failed again. */
 const AGAIN_MAX = 1_000;
 
-/** How many of the messages that a job has put back have failed again by now. */
+/** The number of messages replayed by a job that have failed again. */
 export const againQuery = ({ id, workflow, action, dry_run: isDry, changed, nodes }: Job) =>
   queryOptions({
     queryKey: ["jobs", "again", id],

@@ -5,31 +5,31 @@ import type { Side } from "./connections";
 export type Dataset = Omit<Schemas["Dataset"], "columns">;
 export type Finding = Schemas["Finding"];
 
-/** A column of a table, as its database has it. */
+/** A database table column. */
 export interface Column {
   readonly name: string;
-  /** What its values are: `integer`, `text`, `bytes` and such. */
+  /** The generic type: `integer`, `text`, `bytes` and so on. */
   readonly kind: string;
-  /** Whether it holds lists of them. */
+  /** Whether the column is an array of that type. */
   readonly list?: boolean;
   readonly key?: boolean;
   readonly nullable?: boolean;
-  /** The type as the database spells it. */
+  /** The database's own type name. */
   readonly native?: string;
 }
 
-/** A table with its first rows; numbers keep their digits. */
+/** A table's columns and first rows. Numbers keep full precision. */
 export interface Sample {
   readonly columns: readonly Column[];
   readonly rows: readonly Json[];
 }
 
-/** The one table that was asked for is not there. */
+/** The result for a table that does not exist. */
 const NO_TABLE: Sample = { columns: [], rows: [] };
 
 const DIRECTION = { sources: "source", sinks: "sink" } as const;
 
-/** Lists what a source or sink sees on its other side. */
+/** Lists the datasets that a source or sink can see. */
 export async function listDatasets(side: Side, document: JsonObject): Promise<readonly Dataset[]> {
   const params = { ...own, path: { direction: DIRECTION[side] }, query: { brief: true } };
   const asked = api.POST("/api/connectors/{direction}/discover", {
@@ -39,7 +39,7 @@ export async function listDatasets(side: Side, document: JsonObject): Promise<re
   return (await data(asked)).datasets;
 }
 
-/** The columns of one table and, at a source, its first rows. */
+/** The columns of a table and, for a source, its first rows. */
 export async function sampleOf(side: Side, document: JsonObject, sample: string): Promise<Sample> {
   const query = { brief: true, sample, messages: SAMPLE_ROWS };
   const asked = api.POST("/api/connectors/{direction}/discover", {
@@ -54,7 +54,7 @@ export async function sampleOf(side: Side, document: JsonObject, sample: string)
   return { columns, rows: listOf(member(found, "sample")).map((row) => member(row, "payload") ?? null) };
 }
 
-/** So many rows tell what a table holds. */
+/** Number of rows in a preview. */
 const SAMPLE_ROWS = 5;
 
 const listOf = (value: Json | undefined): readonly Json[] => (Array.isArray(value) ? value : []);

@@ -3,12 +3,12 @@ import { isObject, member, parseExact, printExact, type JsonObject } from "../fo
 import { api, asWritten, data, own, type Schemas } from "./client";
 import { asProblem } from "./problem";
 
-/** Somebody's draft of a workflow, without what it says. */
+/** A draft's metadata, without its content. */
 export type DraftNote = Schemas["DraftNote"];
 
-/** What somebody is making of a workflow, as the node keeps it. */
+/** A workflow draft as stored on the server. */
 export interface KeptDraft {
-  /** The version that it began with; absent where there was none. */
+  /** The version that the draft is based on; `undefined` for a new workflow. */
   readonly base: number | undefined;
   readonly document: JsonObject;
   readonly changedMs: number;
@@ -16,7 +16,7 @@ export interface KeptDraft {
 
 const at = (id: string) => ({ path: { id } });
 
-/** Reads a draft as it was written. */
+/** Parses a draft without rounding numbers. */
 export function readDraft(text: string): KeptDraft {
   const kept = parseExact(text);
   const document = member(kept, "document");
@@ -28,15 +28,15 @@ export function readDraft(text: string): KeptDraft {
   };
 }
 
-/** Writes a draft; its numbers stay the text that they were. */
+/** Serializes a draft without changing its numbers. */
 export const writeDraft = ({ base, document, changedMs }: KeptDraft): string =>
   printExact({ ...(base === undefined ? {} : { base_version: base }), document, changed_ms: changedMs });
 
-/** One's own draft of a workflow; `null` where there is none. */
+/** The current user's draft of a workflow, or `null` if there is none. */
 export const draftQuery = (id: string) =>
   queryOptions({
     queryKey: ["draft", id],
-    // What is in the editor is newer than what was kept.
+    // The editor's state is newer than the stored draft.
     staleTime: 0,
     gcTime: 0,
     refetchOnWindowFocus: false,
@@ -51,7 +51,7 @@ export const draftQuery = (id: string) =>
     },
   });
 
-/** Keeps a draft. */
+/** Saves a draft. */
 export async function keepDraft(id: string, base: number | undefined, document: JsonObject): Promise<void> {
   const body = { ...(base === undefined ? {} : { base_version: base }), document };
   await data(
@@ -65,7 +65,7 @@ export async function keepDraft(id: string, base: number | undefined, document: 
 export const dropDraft = (id: string) =>
   data(api.DELETE("/api/workflows/{id}/draft", { params: { ...own, ...at(id) } }));
 
-/** Who else is making something of a workflow. */
+/** Other users' drafts of a workflow. */
 export const othersQuery = (id: string) =>
   queryOptions({
     queryKey: ["draft", id, "others"],
@@ -73,7 +73,7 @@ export const othersQuery = (id: string) =>
     queryFn: async () => (await data(api.GET("/api/workflows/{id}/drafts", { params: at(id) }))).data,
   });
 
-/** One's own drafts, the latest first. */
+/** The current user's drafts, most recent first. */
 export const draftsQuery = queryOptions({
   queryKey: ["drafts"],
   queryFn: async () => (await data(api.GET("/api/drafts"))).data,

@@ -1,7 +1,7 @@
 import { queryOptions } from "@tanstack/react-query";
 import { api, data, own } from "./client";
 
-/** Whether one's own account has a second factor. */
+/** Whether the current user has two-factor authentication enabled. */
 export const factorQuery = queryOptions({
   queryKey: ["second-factor"],
   queryFn: () => data(api.GET("/api/me/second-factor")),

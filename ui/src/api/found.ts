@@ -6,7 +6,7 @@ export interface Found {
   readonly name: string | undefined;
 }
 
-/** So many of each kind are offered. */
+/** Maximum results per resource type. */
 const LIMIT = 8;
 
 const named = (each: { id: string }): Found => {
@@ -14,7 +14,7 @@ const named = (each: { id: string }): Found => {
   return { id: each.id, name: typeof name === "string" && name !== "" ? name : undefined };
 };
 
-/** Workflows, sources and sinks whose id or name holds what was typed; the node searches. */
+/** Server-side search for workflows, sources and sinks by ID or name. */
 export const foundQuery = (search: string) =>
   queryOptions({
     queryKey: ["found", search],

@@ -5,11 +5,11 @@ export type History = Schemas["History"];
 export type Happening = Schemas["Event"];
 export type Told = Schemas["Timeline"];
 
-/** Times that charts and timelines can show, up to now. */
+/** Time ranges for charts and timelines, ending now. */
 export const RANGES = { "1h": 3_600_000, "12h": 43_200_000, "2d": 172_800_000, "30d": 2_592_000_000 };
 export type Range = keyof typeof RANGES;
 
-/** Whose past is looked at; everything's where nothing is named. */
+/** The scope of a history query. Empty means everything. */
 export interface Whose {
   readonly workflow?: string;
   readonly source?: string;
@@ -17,7 +17,7 @@ export interface Whose {
   readonly node?: string;
 }
 
-/** What has moved, waited and failed. */
+/** Throughput, backlog and error time series. */
 export const historyQuery = (whose: Whose, range: Range) =>
   queryOptions({
     queryKey: ["history", whose, range],
@@ -29,7 +29,7 @@ export const historyQuery = (whose: Whose, range: Range) =>
     placeholderData: (before) => before,
   });
 
-/** What has happened, newest first. */
+/** Events, newest first. */
 export const timelineQuery = (workflow: string | undefined, range: Range) =>
   queryOptions({
     queryKey: ["timeline", workflow, range],

@@ -1,7 +1,7 @@
 import { expect, test, vi } from "vitest";
 import { changeTags, favouritesQuery, markFavourite } from "./labels";
 
-/** A node that has one answer after the other. */
+/** Mocks the server with a sequence of responses. */
 function answers(...all: [status: number, body: string | null][]) {
   const asked: string[] = [];
   vi.stubGlobal("fetch", async (request: Request) => {

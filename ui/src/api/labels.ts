@@ -8,13 +8,13 @@ import type { Kind } from "./lists";
 import { asProblem } from "./problem";
 import { readWorkflow, saveWorkflow } from "./workflows";
 
-/** How many of each list bear a tag. */
+/** Tag usage counts per resource type. */
 export type Tags = Record<Kind, Record<string, number>>;
 
-/** What a person has marked, by id. */
+/** The IDs of a user's favorites. */
 export type Favourites = Record<Kind, string[]>;
 
-/** A node of an earlier version among others knows no labels: there are none. */
+/** In a mixed-version cluster, older nodes do not support labels. Treat that as having none. */
 async function orNone<T>(asked: Promise<T>, none: T): Promise<T> {
   try {
     return await asked;
@@ -36,21 +36,21 @@ export const favouritesQuery = queryOptions({
     orNone<Favourites>(data(api.GET("/api/me/favourites")), { workflows: [], sources: [], sinks: [] }),
 });
 
-/** Marks something for the person who is logged in, or takes the mark away. */
+/** Adds or removes a favorite for the current user. */
 export const markFavourite = (kind: Kind, id: string, on: boolean) => {
   const params = { path: { kind, id }, ...own };
   const path = "/api/me/favourites/{kind}/{id}";
   return data(on ? api.PUT(path, { params }) : api.DELETE(path, { params }));
 };
 
-/** The operation that saves a document, and its tags with it. */
+/** The operation that saves a resource, including its tags. */
 export const SAVES: Readonly<Record<Kind, string>> = {
   workflows: "updateWorkflow",
   sources: OPERATIONS.sources.update,
   sinks: OPERATIONS.sinks.update,
 };
 
-/** Changes tags of a document as it is by then, and says whether there was anything to change. */
+/** Applies a tag change to the latest version of a resource. Returns whether anything changed. */
 export async function changeTags(kind: Kind, id: string, change: TagChange): Promise<boolean> {
   const { document, etag } = await (kind === "workflows" ? readWorkflow(id) : readConnection(kind, id));
   const next = retagged(document, change);

@@ -1,18 +1,18 @@
 import { queryOptions } from "@tanstack/react-query";
 import { api, data } from "./client";
 
-/** What there are lists of that grow long. */
+/** Resource types with paginated lists. */
 export type Kind = "workflows" | "sources" | "sinks";
 
-/** What a list is narrowed to. */
+/** List filters. */
 export interface Narrow {
   readonly search?: string;
   readonly tag?: string;
-  /** Only what the person who asks has marked. */
+  /** Only the current user's favorites. */
   readonly favourite?: true;
-  /** Sources and sinks of one kind. */
+  /** Only sources or sinks of this type. */
   readonly type?: string;
-  /** Workflows that are to run, or those that are not. */
+  /** Only enabled, or only disabled, workflows. */
   readonly active?: boolean;
 }
 
@@ -24,19 +24,19 @@ export interface ListQuery extends Narrow {
 
 const PATHS = { workflows: "/api/workflows", sources: "/api/sources", sinks: "/api/sinks" } as const;
 
-/** So many rows a page of a list has at most. */
+/** Maximum page size. */
 const PAGE_MAX = 200;
 
-/** How many there are, whatever the list is narrowed to. */
+/** The total count, ignoring filters. */
 export const countQuery = (kind: Kind) =>
   queryOptions({
     queryKey: [kind, "count"],
     queryFn: async () => (await data(api.GET(PATHS[kind], { params: { query: { limit: 1 } } }))).total,
   });
 
-/** The names of all that a list is narrowed to, also of those on other pages. */
+/** The IDs of all matching resources, across all pages. */
 export async function matchingIds(kind: Kind, narrow: Narrow): Promise<string[]> {
-  // All workflows are one light answer; the list brings their documents along.
+  // The overview returns all workflows in one small response; the list would include their documents.
   if (kind === "workflows" && Object.keys(narrow).length === 0)
     return (await data(api.GET("/api/overview"))).data.map(({ id }) => id);
   const ids = new Set<string>();

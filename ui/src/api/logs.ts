@@ -6,21 +6,21 @@ export type LogLevel = Schemas["LogLevel"];
 
 export const LEVELS: readonly LogLevel[] = ["debug", "info", "warn", "error"];
 
-/** What the node narrows its log by. */
+/** Server-side log filters. */
 export interface LogFilter {
   readonly level?: LogLevel;
   readonly workflow?: string;
 }
 
-/** So many lines the node gives at once. */
+/** Maximum lines per response. */
 export const LINES_MAX = 1000;
 
-/** The latest lines of this node, from a number on. */
+/** This node's latest log lines, starting at a sequence number. */
 export function readLogs(filter: LogFilter, from: number): Promise<Schemas["Logs"]> {
   return data(api.GET("/api/logs", { params: { query: { ...filter, from, limit: LINES_MAX } } }));
 }
 
-/** Lines of the minute around a moment. */
+/** Log lines from the minute around a timestamp. */
 export const thenQuery = (filter: LogFilter, at: number) =>
   queryOptions({
     queryKey: ["logs", filter, at],
@@ -30,7 +30,7 @@ export const thenQuery = (filter: LogFilter, at: number) =>
     },
   });
 
-/** The address of the stream that sends lines as they are written. */
+/** The URL of the live log stream. */
 export function logStream(filter: LogFilter): string {
   const query = new URLSearchParams({ logs: "true", ...filter });
   return `/api/events?${query.toString()}`;

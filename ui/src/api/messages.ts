@@ -4,7 +4,7 @@ import { api, data, own, type Schemas } from "./client";
 export type KeptMessage = Schemas["KeptMessage"];
 export type KeptPage = Schemas["KeptPage"];
 
-/** What messages are narrowed by. */
+/** Message filters. */
 export interface MessageFilter {
   readonly contains?: string;
   readonly from_ms?: number;
@@ -13,7 +13,7 @@ export interface MessageFilter {
 
 const PAGE = 50;
 
-/** The message of a number, whole as far as anybody is shown one. */
+/** A message by sequence number, with as much of its payload as the API returns. */
 export const messageQuery = (id: string, { node, seq }: KeptMessage) =>
   queryOptions({
     queryKey: ["messages", id, "one", node, seq],
@@ -21,7 +21,7 @@ export const messageQuery = (id: string, { node, seq }: KeptMessage) =>
       data(api.GET("/api/workflows/{id}/messages/{node}/{seq}", { params: { path: { id, node, seq } } })),
   });
 
-/** Messages of a workflow, newest first; each page goes on where one of the nodes was left. */
+/** A workflow's messages, newest first. Each page continues from one node's cursor. */
 export const messagesQuery = (id: string, filter: MessageFilter) =>
   infiniteQueryOptions({
     queryKey: ["messages", id, filter],
@@ -42,13 +42,13 @@ export const messagesQuery = (id: string, filter: MessageFilter) =>
     refetchOnWindowFocus: false,
   });
 
-/** Sends messages of some numbers once more, and says what is left. */
+/** Resends a range of messages and returns what remains. */
 export function sendAgain(id: string, body: Schemas["SendAgain"]): Promise<Schemas["SentAgain"]> {
   const params = { ...own, path: { id } };
   return data(api.POST("/api/workflows/{id}/messages/send-again", { params, body }));
 }
 
-/** Has the node hand a message to a source that is pushed to. */
+/** Sends a test message to a push source through the node. */
 export function publish(id: string, body: Schemas["TestMessage"]): Promise<Schemas["Published"]> {
   return data(api.POST("/api/sources/{id}/publish", { params: { ...own, path: { id } }, body }));
 }

@@ -1,18 +1,21 @@
 import { queryOptions } from "@tanstack/react-query";
 import { api, data, type Schemas } from "./client";
 
-/** A workflow among all of them: whether it is to run, and how it is. */
+/** A workflow summary: whether it is enabled, and its status. */
 export type Brief = Schemas["WorkflowBrief"];
 
-/** All workflows, in one answer: a problem of the last one is a problem too. Beside them stands what sources and sinks are called. */
+/**
+ * All workflows in a single response, so that no problem hides on a later page. Includes source and sink
+ * names.
+ */
 export const overviewQuery = queryOptions({
   queryKey: ["workflows", "overview"],
   queryFn: () => data(api.GET("/api/overview")),
-  // How they are is streamed; which there are is asked now and then.
+  // Statuses are streamed; only the set of workflows needs polling.
   refetchInterval: 15_000,
 });
 
-/** What sources and sinks are called, for pages that do not show all workflows. */
+/** Source and sink names, for pages that do not load all workflows. */
 export const namesQuery = queryOptions({
   queryKey: ["workflows", "names"],
   queryFn: () => data(api.GET("/api/overview", { params: { query: { names: true } } })),

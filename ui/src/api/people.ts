@@ -7,18 +7,18 @@ export type Role = Schemas["RoleName"];
 export type Token = Schemas["TokenView"];
 export type Session = Schemas["SessionView"];
 
-/** A part of the platform that a token may be for. */
+/** An API area that a token can be limited to. */
 export type Scope = NonNullable<Schemas["NewToken"]["scopes"]>[number];
 
-/** From the least to the most. */
+/** Ordered from least to most privileged. */
 export const ROLES: readonly Role[] = ["Viewer", "Editor", "Administrator"];
 
-/** Roles that somebody of this role may give to a token. */
+/** The roles that a user with this role can assign to a token. */
 export function rolesUpTo(mine: Role): readonly Role[] {
   return ROLES.slice(0, ROLES.indexOf(mine) + 1);
 }
 
-/** People of one page of the list. */
+/** Users per page. */
 export const PAGE_SIZE = 50;
 
 export const peopleQuery = (query: { page: number; search?: string | undefined }) =>
@@ -32,14 +32,14 @@ export const peopleQuery = (query: { page: number; search?: string | undefined }
     placeholderData: (before) => before,
   });
 
-/** A person with the version that a change is based on. */
+/** A user, with the ETag that updates are based on. */
 export const personQuery = (id: string) =>
   queryOptions({
     queryKey: ["user", id],
     queryFn: () => versioned(api.GET("/api/users/{id}", { params: { path: { id } } })),
     staleTime: 0,
     gcTime: 0,
-    // A form that is open keeps what it was opened with.
+    // An open form keeps its initial data.
     refetchOnWindowFocus: false,
   });
 

@@ -3,7 +3,7 @@ import type { components } from "./schema";
 export type ProblemBody = components["schemas"]["ProblemShape"];
 export type ProblemAt = components["schemas"]["ProblemAt"];
 
-/** A refusal, in the words of the node; or that there was no answer. */
+/** An API error response, or a failure to get any response. */
 export class Problem extends Error {
   readonly status: number;
   readonly code: string;
@@ -19,7 +19,7 @@ export class Problem extends Error {
     this.at = body.errors ?? [];
   }
 
-  /** No answer came: the node is away, or the network is. */
+  /** No response: the node or the network is down. */
   static unreachable(): Problem {
     return new Problem(0, {});
   }
@@ -36,13 +36,13 @@ export class Problem extends Error {
     return this.status === 404;
   }
 
-  /** Somebody else has saved another version. */
+  /** Another user saved a newer version. */
   get isConflict(): boolean {
     return this.status === 412;
   }
 }
 
-/** What was thrown, as a problem. */
+/** Converts any thrown value to a `Problem`. */
 export function asProblem(error: unknown): Problem {
   if (error instanceof Problem) return error;
   return new Problem(0, { detail: error instanceof Error ? error.message : String(error) });

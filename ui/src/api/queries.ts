@@ -2,7 +2,7 @@ import { queryOptions } from "@tanstack/react-query";
 import { api, data } from "./client";
 import type { ListQuery } from "./lists";
 
-/** One page of the workflows. */
+/** One page of workflows. */
 export const workflowsQuery = (query: ListQuery = {}) =>
   queryOptions({
     queryKey: ["workflows", query],

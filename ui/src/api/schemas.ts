@@ -5,10 +5,10 @@ export type SchemaView = Schemas["SchemaView"];
 export type SchemaVersion = Schemas["SchemaVersionView"];
 export type SchemaDraft = Schemas["SchemaDraft"];
 
-/** What schemas are written in. */
+/** Supported schema formats. */
 export const SCHEMA_TYPES = ["json", "avro", "protobuf"] as const;
 
-/** What a new version can be held to keep. */
+/** Compatibility modes for new versions. */
 export const COMPATIBILITIES = [
   "backward",
   "backward_transitive",

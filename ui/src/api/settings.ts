@@ -2,7 +2,7 @@ import { queryOptions } from "@tanstack/react-query";
 import { isLosslessNumber, parse, stringify } from "lossless-json";
 import { api, data, own, type Schemas } from "./client";
 
-/** A setting. Numbers in its value keep their digits. */
+/** A setting. Numbers in its value keep full precision. */
 export interface Setting {
   readonly name: string;
   readonly value: unknown;
@@ -10,38 +10,38 @@ export interface Setting {
   readonly changed_at: string;
 }
 
-/** The tag of a setting that has its default. */
+/** The ETag of a setting that is at its default. */
 export const DEFAULT_TAG = '"0"';
 
-/** What the node shows instead of a secret. */
+/** The placeholder that the API returns instead of a secret. */
 const MASK = "$secret";
 
-/** Whether the value as a whole is a secret that is set. */
+/** Whether the entire value is a stored secret. */
 export function isSecret(value: unknown): boolean {
   return typeof value === "object" && value !== null && MASK in value;
 }
 
-/** A value as people edit it: text as it is, everything else as JSON. */
+/** Formats a value for editing: strings as they are, everything else as JSON. */
 export function shown(value: unknown): { kind: "text" | "json"; text: string } {
   if (typeof value === "string") return { kind: "text", text: value };
   return { kind: "json", text: stringify(value, null, 2) ?? "null" };
 }
 
-/** A value in one line, for the list. */
+/** Formats a value on one line for the list. */
 export function brief(value: unknown): string {
   if (typeof value === "string") return value;
   if (isLosslessNumber(value)) return value.toString();
   return stringify(value) ?? "null";
 }
 
-/** The document that is sent, byte for byte what was typed where that is JSON. Throws what is wrong with it. */
+/** Builds the request body, keeping typed JSON byte for byte. Throws if it is invalid. */
 export function draftOf(kind: "text" | "json", text: string): string {
   if (kind === "text") return `{"value":${JSON.stringify(text)}}`;
   parse(text);
   return `{"value":${text}}`;
 }
 
-/** Reads an answer without rounding its numbers. */
+/** Parses a response without rounding numbers. */
 export function settingsOf(answer: string): Setting[] {
   return (parse(answer) as { data: Setting[] }).data;
 }
@@ -59,7 +59,7 @@ export const databaseQuery = queryOptions({
 export type DatabaseDraft = Schemas["DatabaseDraft"];
 export type DatabaseChange = Schemas["DatabaseChange"];
 
-/** The saved database configuration that waits for a restart. */
+/** The saved database configuration that takes effect after a restart. */
 export const pendingDatabaseQuery = queryOptions({
   queryKey: ["database", "pending"],
   queryFn: () => data(api.GET("/api/config/database/pending")),
@@ -86,7 +86,7 @@ export const readSetting = async (name: string): Promise<Setting> => {
   return parse(await data(asked)) as Setting;
 };
 
-/** Writes a setting; `draft` is of `draftOf`. */
+/** Saves a setting. `draft` comes from `draftOf`. */
 export const saveSetting = (name: string, etag: string, draft: string) =>
   data(
     api.PUT("/api/settings/{name}", {

@@ -1,13 +1,13 @@
 import { serverEvents } from "../format/events";
 import { api, data, type Schemas } from "./client";
 
-/** What a tap sends. */
+/** An event from a live tap. */
 export type TapEvent =
   | { readonly kind: "messages"; readonly messages: readonly Schemas["TappedMessage"][] }
   | { readonly kind: "count"; readonly count: Schemas["TapCount"] }
   | { readonly kind: "end"; readonly reason: string };
 
-/** A sample of what takes an edge, as it does; it ends with `signal`, or when the node says so. */
+/** Streams a live sample of the messages on an edge, until `signal` aborts or the server ends it. */
 export async function* tap(
   { workflow, edge, contains }: { workflow: string; edge: string; contains: string | undefined },
   signal: AbortSignal,
@@ -22,7 +22,7 @@ export async function* tap(
   );
   if (!stream) return;
   for await (const { name, data: said } of serverEvents(stream)) {
-    // Payloads are text in it, so nothing of them is read as a number.
+    // Payloads are strings here, so their numbers are never parsed.
     if (name === "messages") yield { kind: name, messages: JSON.parse(said) as Schemas["TappedMessage"][] };
     if (name === "count") yield { kind: name, count: JSON.parse(said) as Schemas["TapCount"] };
     if (name === "end") yield { kind: name, ...(JSON.parse(said) as { reason: string }) };

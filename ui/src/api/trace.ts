@@ -2,8 +2,8 @@ import { queryOptions } from "@tanstack/react-query";
 import { api, data, own, type Schemas } from "./client";
 
 /**
- * What a version of a workflow does with a message. `document` is the version as text, so that its numbers go out as
- * they were written. Nothing is written anywhere.
+ * Traces a message through a workflow version without side effects. `document` is the version as text, so
+ * that its numbers are sent unchanged.
  */
 export const traceQuery = (workflow: string, version: number, document: string, message: Schemas["Sample"]) =>
   queryOptions({

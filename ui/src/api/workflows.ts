@@ -10,7 +10,7 @@ export type Workflow = Schemas["WorkflowView"];
 export type Version = Schemas["VersionView"];
 export type Findings = Schemas["Findings"];
 
-/** Members that the node adds, and `active`, which start and stop say. None of them is part of what is edited. */
+/** Fields that are not editable: server-generated ones, and `active`, which start and stop control. */
 const ADDED = [
   "etag",
   "created_at",
@@ -25,27 +25,27 @@ const ADDED = [
   "active",
 ];
 
-/** A workflow as it was read: what it shows, what it says, and the version that a change is based on. */
+/** A loaded workflow: its view, its document, and the ETag that updates are based on. */
 export interface Held {
   readonly view: Workflow;
-  /** The document, numbers as they were written. */
+  /** The document, with exact numbers. */
   readonly document: JsonObject;
   readonly text: string;
   readonly etag: string;
 }
 
-/** One page of the list, kept on screen while the next one comes. */
+/** One page of the list, which stays on screen while the next one loads. */
 export const workflowPageQuery = (query: ListQuery) =>
   queryOptions({ ...workflowsQuery(query), placeholderData: keepPreviousData, refetchInterval: 10_000 });
 
-/** Makes what is edited from what was answered. */
+/** Converts a response into an editable document. */
 export function held(text: string, etag: string): Held {
   const exact = parseExact(text);
   const document = isObject(exact) ? without(exact, ADDED) : {};
   return { view: JSON.parse(text) as Workflow, document, text: printExact(document), etag };
 }
 
-/** Reads one workflow. */
+/** Loads one workflow. */
 export async function readWorkflow(id: string): Promise<Held> {
   const asked = api.GET("/api/workflows/{id}", { params: { path: { id } }, parseAs: "text" });
   const { document, etag } = await versioned<string>(asked);
@@ -59,11 +59,11 @@ export const workflowQuery = (id: string) =>
     refetchInterval: 5_000,
   });
 
-/** How a workflow is at this moment, as the node says that runs it. */
+/** A workflow's current status, from the node that runs it. */
 export const readStatus = (id: string) =>
   data(api.GET("/api/workflows/{id}/status", { params: { path: { id } } }));
 
-/** All versions of a workflow; with the latest one given they are asked for anew when there is another. */
+/** All versions of a workflow. Pass `latest` to refetch when a new version appears. */
 export const versionsQuery = (id: string, latest?: number) =>
   queryOptions({
     queryKey: ["workflow", id, "versions", "all", latest],
@@ -71,7 +71,7 @@ export const versionsQuery = (id: string, latest?: number) =>
     queryFn: () => data(api.GET("/api/workflows/{id}/versions", { params: { path: { id } } })),
   });
 
-/** The document of a version as text. It never changes. */
+/** A version's document as text. Versions are immutable. */
 export const versionQuery = (id: string, version: number) =>
   queryOptions({
     queryKey: ["workflow", id, "versions", version],
@@ -98,17 +98,17 @@ const matching = (etag: string) => ({ header: { ...own.header, "If-Match": etag 
 export const startWorkflow = (id: string) =>
   data(api.POST("/api/workflows/{id}/start", { params: { path: { id }, ...own } }));
 
-/** Stops a workflow, at once or after everything that waits is delivered. */
+/** Stops a workflow, immediately or after draining its backlog. */
 export const stopWorkflow = (id: string, drain = false) => {
   const query = drain ? { drain } : {};
   return data(api.POST("/api/workflows/{id}/stop", { params: { path: { id }, query, ...own } }));
 };
 
-/** Has the source copy tables once more while changes go on; without any it is all of them. */
+/** Starts an incremental snapshot of the given tables, or of all tables if the list is empty. */
 export const copyAgain = (id: string, tables: string[]) =>
   data(api.POST("/api/workflows/{id}/snapshot", { params: { path: { id }, ...own }, body: { tables } }));
 
-/** Makes a workflow of a document. It does not run before it is started. */
+/** Creates a stopped workflow from a document. */
 export async function createWorkflow(text: string, message: string): Promise<Held> {
   const query = message === "" ? {} : { message };
   const asked = api.POST("/api/workflows", {
@@ -120,7 +120,7 @@ export async function createWorkflow(text: string, message: string): Promise<Hel
   return held(made.document, made.etag);
 }
 
-/** Saves a document on top of the version that it is based on; refused with 412 if there is a later one. */
+/** Updates a workflow. Fails with 412 if a newer version exists. */
 export async function saveWorkflow(id: string, text: string, etag: string, message: string): Promise<Held> {
   const query = message === "" ? {} : { message };
   const asked = api.PUT("/api/workflows/{id}", {
@@ -133,8 +133,8 @@ export async function saveWorkflow(id: string, text: string, etag: string, messa
 }
 
 /**
- * Saves an edit. A start or stop in between is a new version of the object, but not of what it says: the edit goes on
- * top of it. Any other change is a conflict.
+ * Saves an edit. A concurrent start or stop changes the ETag but not the document, so the edit is applied on
+ * top. Any other concurrent change is a conflict.
  */
 export async function saveEdit(edit: {
   id: string;
@@ -168,14 +168,14 @@ export const deleteWorkflow = (id: string, etag: string, discard: boolean) =>
     api.DELETE("/api/workflows/{id}", { params: { path: { id }, query: { discard }, ...matching(etag) } }),
   );
 
-/** Everything that is wrong with a bundle, and what people should know of it. */
+/** Returns a bundle's validation errors and warnings. */
 export const validateBundle = (text: string) =>
   data(api.POST("/api/workflows/validate", { params: own, ...asWritten(text) }));
 
 export const importBundle = (text: string, replace: boolean) =>
   data(api.POST("/api/workflows/import", { params: { query: { replace }, ...own }, ...asWritten(text) }));
 
-/** A workflow with its sources and sinks, without secrets, as text. */
+/** Exports a workflow with its sources and sinks as text, without secrets. */
 export const exportBundle = async (id: string): Promise<string> => {
   const asked = api.GET("/api/workflows/{id}/export", { params: { path: { id } }, parseAs: "text" });
   return printExact(parseExact(await data<string>(asked)));

@@ -1,7 +1,7 @@
 import { Group, Text } from "@mantine/core";
 import { text } from "../text/en";
 
-/** The mark and the name. */
+/** The logo and product name. */
 export function Brand() {
   return (
     <Group gap={8} wrap="nowrap">

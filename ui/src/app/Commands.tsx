@@ -14,10 +14,10 @@ import { useMay } from "./session";
 
 const [store, spotlight] = createSpotlight();
 
-/** Opens the bar, wherever the page is. */
+/** Opens the command palette from any page. */
 export const openCommands = spotlight.open;
 
-/** The command bar: finds pages, workflows, sources and sinks. */
+/** The command palette: searches pages, workflows, sources and sinks. */
 export function Commands() {
   const { history } = useRouter();
   const may = useMay();

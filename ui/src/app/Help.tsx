@@ -2,7 +2,7 @@ import { Group, Kbd, Modal, Table, Title } from "@mantine/core";
 import { text } from "../text/en";
 import { keysText } from "../text/keys";
 
-/** The keys. */
+/** The keyboard shortcuts dialog. */
 export function Help({ onClose }: { onClose: () => void }) {
   return (
     <Modal

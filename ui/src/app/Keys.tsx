@@ -4,11 +4,11 @@ import { IconKeyboard, IconSearch } from "@tabler/icons-react";
 import { lazy, Suspense, useState } from "react";
 import { commandText } from "../text/dashboard";
 
-// Both come when they are first asked for: the first load does not carry them.
+// Both are loaded lazily to keep the initial bundle small.
 const Commands = lazy(() => import("./Commands").then((module) => ({ default: module.Commands })));
 const Help = lazy(() => import("./Help").then((module) => ({ default: module.Help })));
 
-/** The keys that hold on every page, and their buttons for those who use a pointer. */
+/** Global keyboard shortcuts, and their toolbar buttons. */
 export function Keys() {
   const [searched, setSearched] = useState(false);
   const [helping, setHelping] = useState(false);
@@ -16,7 +16,7 @@ export function Keys() {
     setSearched(true);
     void import("./Commands").then((module) => module.openCommands());
   };
-  // Ctrl+K holds within fields too; `?` there is a character.
+  // Ctrl+K also works inside inputs, where `?` is an ordinary character.
   useHotkeys([["mod+K", search]], []);
   useHotkeys([
     ["shift+?", () => setHelping(true)],

@@ -28,13 +28,13 @@ import { openStream, useLive } from "./live";
 import { PAGES } from "./pages";
 import { useLogOut, useMay, useMe } from "./session";
 
-/** The frame around all pages: navigation, who is logged in, and whether what is shown is still so. */
+/** The layout around every page: navigation, user menu and connection status. */
 export function Shell() {
   const [open, menu] = useDisclosure(false);
   const path = useRouterState({ select: (state) => state.location.pathname });
   const may = useMay();
   useEffect(openStream, []);
-  // Where a picture is drawn it gets the room of the navigation, which is behind its button then.
+  // The editor needs the space, so the navigation collapses behind its button.
   const isDrawn = /^\/workflows\/[^/]+\/edit$/.test(path);
   return (
     <AppShell
@@ -86,7 +86,7 @@ export function Shell() {
   );
 }
 
-/** Says within three seconds that nothing is heard any more, and how old what is shown has become. */
+/** Reports a lost connection within three seconds, and shows how stale the data is. */
 function Lost() {
   const lostAtMs = useLive((live) => live.lostAtMs);
   const now = useNow();
@@ -94,7 +94,7 @@ function Lost() {
   const isLost = lostAtMs !== undefined;
   const wasLost = useRef(isLost);
   useEffect(() => {
-    // What has changed meanwhile was not heard.
+    // Updates were missed while disconnected.
     if (wasLost.current && !isLost) void client.invalidateQueries();
     wasLost.current = isLost;
   }, [client, isLost]);

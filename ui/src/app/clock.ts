@@ -3,7 +3,7 @@ import { create } from "zustand";
 import { persist } from "zustand/middleware";
 import type { Zone } from "../format/time";
 
-/** Which clock all times of all pages are shown by. */
+/** The time zone used to display all timestamps. */
 export const useZone = create<{ zone: Zone; setZone: (zone: Zone) => void }>()(
   persist((set) => ({ zone: "local", setZone: (zone) => set({ zone }) }), { name: "hermod-zone" }),
 );
@@ -27,12 +27,12 @@ function subscribe(reader: () => void): () => void {
   };
 }
 
-/** The time, once a second: one timer for everything that grows old on a page. */
+/** The current time, updated every second by one shared timer. */
 export function useNow(): number {
   return useSyncExternalStore(subscribe, () => now);
 }
 
-/** What follows from the time; only another result draws anew. */
+/** Derives a value from the current time, and re-renders only when the value changes. */
 export function useByNow<T extends string | number | undefined>(of: (nowMs: number) => T): T {
   return useSyncExternalStore(subscribe, () => of(now));
 }

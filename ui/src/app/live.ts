@@ -5,25 +5,25 @@ import { pulse, type Pulse } from "./pulse";
 type Status = Schemas["WorkflowStatus"];
 
 interface Live {
-  /** By workflow. */
+  /** Keyed by workflow ID. */
   readonly pulses: Readonly<Record<string, Pulse>>;
-  /** When the stream was lost; `undefined` while it is open. */
+  /** When the stream disconnected; `undefined` while it is open. */
   readonly lostAtMs: number | undefined;
-  /** What is shown is as it was then: the stream was about something else, and has not spoken again yet. */
+  /** When the data was last current. Set after the stream changes scope, until it delivers again. */
   readonly asOfMs: number | undefined;
 }
 
 const NOTHING: Live = { pulses: {}, lostAtMs: undefined, asOfMs: undefined };
 
-/** What the node streams: one connection for all pages. */
+/** Live status from the server, over one connection shared by all pages. */
 export const useLive = create<Live>(() => NOTHING);
 
 let source: EventSource | undefined;
 
-/** The only workflow that is heard of, and since when; without one all are. */
+/** The workflow that the stream is limited to, and since when. Unset means all workflows. */
 let only: { readonly workflow: string; readonly sinceMs: number } | undefined;
 
-/** Opens the stream, if it is not open. It opens again by itself when it was lost. */
+/** Opens the stream unless it is already open. It reconnects automatically. */
 export function openStream(): void {
   if (source) return;
   source = new EventSource(
@@ -32,7 +32,7 @@ export function openStream(): void {
   source.onopen = () => useLive.setState({ lostAtMs: undefined });
   source.onerror = () => {
     useLive.setState((live) => ({ lostAtMs: live.lostAtMs ?? Date.now() }));
-    // A refusal ends the stream for good; whoever is logged out is told by the next question.
+    // An error response closes the stream permanently. The next request detects an expired session.
     if (source?.readyState === EventSource.CLOSED) {
       source = undefined;
       setTimeout(openStream, 3_000);
@@ -55,7 +55,7 @@ export function openStream(): void {
 }
 
 function turn(next: typeof only): void {
-  // Of all others nothing was heard while it was about one.
+  // Other workflows received no updates while the stream was limited to one.
   if (only) useLive.setState({ asOfMs: only.sinceMs });
   only = next;
   if (!source) return;
@@ -64,13 +64,13 @@ function turn(next: typeof only): void {
   openStream();
 }
 
-/** Turns the stream to one workflow, with what its nodes and edges count, until what is returned is called. */
+/** Limits the stream to one workflow, with step and edge counters, until the returned function is called. */
 export function watch(workflow: string): () => void {
   turn({ workflow, sinceMs: Date.now() });
   return () => turn(undefined);
 }
 
-/** Ends it: nobody is logged in any more. */
+/** Closes the stream on logout. */
 export function closeStream(): void {
   source?.close();
   source = undefined;

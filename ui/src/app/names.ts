@@ -2,10 +2,10 @@ import { useQuery, useQueryClient } from "@tanstack/react-query";
 import { useCallback } from "react";
 import { namesQuery, overviewQuery } from "../api/overview";
 
-/** What people call a source or sink: the name that it was given, else its id. */
+/** Returns the display name of a source or sink, falling back to its ID. */
 export type NameOf = (at: string, id: string) => string;
 
-/** So long names are taken for those that hold. */
+/** How long names are cached. */
 const FRESH_MS = 60_000;
 
 export function useNameOf(): NameOf {

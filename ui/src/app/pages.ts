@@ -14,7 +14,7 @@ import {
 } from "@tabler/icons-react";
 import { text } from "../text/en";
 
-/** Pages of the navigation, each with the operation without which there is nothing to see. */
+/** Navigation entries, each with the operation required to view the page. */
 export const PAGES = [
   { to: "/", label: text.nav.dashboard, icon: IconGauge, needs: "listWorkflows" },
   { to: "/workflows", label: text.nav.workflows, icon: IconRoute, needs: "listWorkflows" },

@@ -2,21 +2,21 @@ import type { Schemas } from "../api/client";
 
 type Status = Schemas["WorkflowStatus"];
 
-/** What has been seen of one workflow since the page was opened. */
+/** A workflow's status and rates, observed since the page was opened. */
 export interface Pulse {
   readonly status: Status;
-  /** Messages a second that came in, over the last seconds; `undefined` until that is known. */
+  /** Recent incoming messages per second; `undefined` until known. */
   readonly inRate: number | undefined;
-  /** The same per sink, for what it has taken. */
+  /** Delivered messages per second, by sink. */
   readonly outRates: Readonly<Record<string, number>>;
-  /** The same per edge, for what took it, and per node, for what failed there. */
+  /** Messages per second by edge, and errors per second by step. */
   readonly edgeRates: Readonly<Record<string, number>>;
   readonly errorRates: Readonly<Record<string, number>>;
-  /** What the rates are made from. */
+  /** The samples that rates are computed from. */
   readonly window: readonly Sample[];
 }
 
-/** Counters at one moment. Each only grows while a run lasts. */
+/** Counter values at one instant. Counters are monotonic within a run. */
 interface Sample {
   readonly atMs: number;
   readonly next: number | undefined;
@@ -25,13 +25,13 @@ interface Sample {
   readonly errors: ReadonlyMap<string, number>;
 }
 
-/** So long a rate is averaged over. */
+/** Averaging window for rates. */
 const WINDOW_MS = 5_000;
 
-/** Over less than this a rate would be a guess. */
+/** Shorter windows give unreliable rates. */
 const WINDOW_MS_MIN = 900;
 
-/** Shared by all that have none: there may be thousands of workflows. */
+/** A shared empty map, because there can be thousands of workflows. */
 const NONE: ReadonlyMap<string, number> = new Map();
 
 function counts<T>(all: readonly T[] | undefined, of: (each: T) => readonly [string, number]) {
@@ -50,7 +50,7 @@ function sampled(status: Status): Sample {
 
 function slope(from: Sample, to: Sample, before: number | undefined, now: number | undefined) {
   const passedMs = to.atMs - from.atMs;
-  // A counter that went back is of another run.
+  // A counter that decreased belongs to a new run.
   if (before === undefined || now === undefined || now < before || passedMs < WINDOW_MS_MIN) return undefined;
   return ((now - before) * 1000) / passedMs;
 }
@@ -65,7 +65,7 @@ function slopes(from: Sample, to: Sample, of: (sample: Sample) => ReadonlyMap<st
   return rates;
 }
 
-/** Takes over what was said of a workflow. */
+/** Applies a status update. */
 export function pulse(before: Pulse | undefined, status: Status): Pulse {
   const now = sampled(status);
   const isSameRun = before && before.status.epoch === status.epoch && before.status.node === status.node;

@@ -46,7 +46,8 @@ const login = createRoute({
   ): { to?: string | undefined; expired?: true | undefined; refused?: string | undefined } => {
     const to = text(search["to"]);
     return {
-      // Only a path of ours: whoever logs in must not be sent elsewhere. Named even when absent, or the router keeps it.
+      // Accept only same-origin paths, to prevent open redirects. Always set the key, or the router keeps the
+      // raw value.
       to: returnPath(to),
       expired: search["expired"] ? true : undefined,
       refused: text(search["refused"]),
@@ -55,7 +56,7 @@ const login = createRoute({
   component: lazyRouteComponent(() => import("../pages/login/LoginPage"), "LoginPage"),
 });
 
-/** Everything behind it is for those who are logged in. */
+/** All child routes require a login. */
 const inside = createRoute({
   getParentRoute: () => root,
   id: "inside",
@@ -183,7 +184,7 @@ const connectionsRoute = <const Path extends "/sources" | "/sinks">(
     component: lazyRouteComponent(() => import("../pages/connections/sides"), name),
   });
 
-// No id begins with `-`, so this hides none.
+// IDs cannot start with `-`, so this route shadows none.
 const newConnectionRoute = <const Path extends "/sources/-new" | "/sinks/-new">(
   path: Path,
   name: "NewSourcePage" | "NewSinkPage",
@@ -256,7 +257,7 @@ const tree = root.addChildren([
   ]),
 ]);
 
-/** Makes the router. */
+/** Creates the router. */
 export function makeRouter(client: QueryClient) {
   return createRouter({
     routeTree: tree,

@@ -5,7 +5,7 @@ import { closeStream } from "./live";
 
 export type Me = Schemas["Me"];
 
-/** Who is logged in; `null` is nobody. */
+/** The current user, or `null` if not logged in. */
 export const meQuery = queryOptions({
   queryKey: ["me"],
   staleTime: 60_000,
@@ -21,26 +21,29 @@ export const meQuery = queryOptions({
   },
 });
 
-/** Whether there is no administrator yet. */
+/** Whether the first administrator still has to be created. */
 export const setupQuery = queryOptions({
   queryKey: ["setup"],
   queryFn: () => data(api.GET("/api/setup")),
 });
 
-/** Who is logged in, on pages that nobody else sees. */
+/** The current user, on pages that require a login. */
 export function useMe(): Me {
   const { data: me } = useQuery(meQuery);
   if (!me) throw new Error("this page is for those who are logged in");
   return me;
 }
 
-/** Whether the caller may use an operation: one answer of the node for buttons, menus, shortcuts and addresses. */
+/**
+ * Checks whether the user can perform an operation. One server response drives buttons, menus, shortcuts and
+ * routes.
+ */
 export function useMay(): (operation: string) => boolean {
   const { data: me } = useQuery(meQuery);
   return (operation) => me?.capabilities.includes(operation) ?? false;
 }
 
-/** Ends the session, and forgets what was seen in it. */
+/** Ends the session and clears its cached data. */
 export function useLogOut(): () => Promise<void> {
   const client = useQueryClient();
   return async () => {

@@ -1,10 +1,10 @@
 import { createTheme } from "@mantine/core";
 import { text } from "../text/en";
 
-/** Figures stand below each other. */
+/** The Mantine theme. Digits align in columns. */
 export const theme = createTheme({
   primaryColor: "teal",
-  // The shade on which white text has the contrast that WCAG AA asks for.
+  // The shade on which white text meets the WCAG AA contrast ratio.
   primaryShade: 9,
   autoContrast: true,
   defaultRadius: "sm",
@@ -19,9 +19,9 @@ export const theme = createTheme({
   },
   components: {
     Button: { defaultProps: { size: "sm" } },
-    // A long line breaks rather than the window.
+    // Wrap long lines instead of overflowing the viewport.
     Code: { styles: { root: { paddingInline: 4, overflowWrap: "anywhere" } } },
-    // Nothing that takes the focus may stand in a menu beside its items.
+    // A menu must not contain focusable elements other than its items.
     Menu: { defaultProps: { withInitialFocusPlaceholder: false } },
     Modal: { styles: { title: { fontWeight: 600 } } },
     Drawer: { styles: { title: { fontWeight: 600 } } },

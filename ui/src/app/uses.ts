@@ -6,7 +6,7 @@ import { usesOf, type Use } from "../status/ends";
 import { useNow } from "./clock";
 import { useLive } from "./live";
 
-/** How sources or sinks do in the workflows that use them, by what was heard last; `undefined` until anything was. */
+/** The latest status of sources or sinks in each workflow that uses them; `undefined` until loaded. */
 export function useUses(side: Side): ReadonlyMap<string, readonly Use[]> | undefined {
   const { data: overview } = useQuery(overviewQuery);
   const pulses = useLive((live) => live.pulses);

@@ -11,7 +11,7 @@ export interface Judged<Workflow extends Brief = Brief> {
   readonly verdict: Verdict;
 }
 
-/** Judges workflows by what was heard last: of the stream, or of the list where the stream has said nothing yet. */
+/** Summarizes each workflow's latest status, from the stream or else from the list response. */
 export function useJudged<Workflow extends Brief>(workflows: readonly Workflow[]): Judged<Workflow>[] {
   const pulses = useLive((live) => live.pulses);
   const asOfMs = useLive((live) => live.asOfMs);

@@ -25,26 +25,26 @@ import { DrawnWire, Wire } from "./Wire";
 import { ZoomButtons } from "./ZoomButtons";
 
 export interface CanvasProps {
-  /** What is drawn. Nodes that have no place get one. */
+  /** The graph to render. Nodes without a position are placed automatically. */
   readonly graph: Graph;
-  /** What the picture is of, for those who hear it. */
+  /** The accessible name. */
   readonly label?: string;
-  /** What is selected; without it the picture keeps that itself. */
+  /** The selection. If omitted, the canvas manages it. */
   readonly selection?: Selection;
   readonly onSelect?: (next: Selection) => void;
-  /** A click or Enter on a node or an edge. */
+  /** Called on click or Enter on a node or edge. */
   readonly onOpen?: (what: Picked) => void;
-  /** What nodes and edges show beside their own content. Keep it the same object: a new one draws everything anew. */
+  /** Overlays for nodes and edges. Keep the object stable: a new one re-renders everything. */
   readonly beside?: Beside;
-  /** What stands out; another function is asked for all of them again. */
+  /** Highlights. A new function is re-evaluated for every element. */
   readonly nodeTone?: (id: string) => Tone | undefined;
   readonly edgeTone?: (id: string) => Tone | undefined;
-  /** What can be done to the graph; without it the picture is to be looked at only. */
+  /** Editing callbacks. Without them the canvas is read-only. */
   readonly edit?: Editing;
-  /** Buttons beside those that zoom. */
+  /** Extra buttons next to the zoom controls. */
   readonly buttons?: ReactNode;
   readonly handle?: Ref<CanvasHandle>;
-  /** What stands in the picture beside the graph. */
+  /** Extra content rendered on the canvas. */
   readonly children?: ReactNode;
 }
 
@@ -52,12 +52,12 @@ const NODES = { box: NodeBox };
 const EDGES = { wire: Wire };
 const PLAIN: Beside = {};
 
-/** A line of figures makes nodes so much higher. */
+/** Extra node height for a line of metrics. */
 const FIGURES_HEIGHT = 20;
 
 /**
- * The picture of a graph, to be looked at or, with `edit`, to be changed. It fills the element around it. Arrows go along the
- * edges, `e` to the edge that leaves a node, Enter opens.
+ * Renders a graph that fills its parent, editable if `edit` is set. Arrow keys move along edges, `e` moves to
+ * a node's outgoing edge, and Enter opens the selection.
  */
 export function Canvas(props: CanvasProps) {
   return (
@@ -87,12 +87,12 @@ function Picture(props: CanvasProps) {
   const height = NODE_HEIGHT + (beside.Figures ? FIGURES_HEIGHT : 0);
   const { nodes, edges } = useDrawn({ graph, selection, moving, entry, height, nodeTone, edgeTone });
   const panning = useStore((store) => store.paneDragging);
-  // While a wire looks for its end, each node says whether it can be that.
+  // While an edge is being drawn, each node shows whether it is a valid target.
   const sketched = isLarge(nodes) && size === "dots" && !drawing && !edit?.pending;
   const { shown, onPointer } = useSight({ nodes, edges }, sketched);
   const drawnIn = useStore((store) => store.domNode);
   const shared = useMemo(
-    // `EdgeLabelRenderer` does the same, but looks for it again for each edge whenever anything moves.
+    // `EdgeLabelRenderer` does the same, but repeats the lookup for every edge on every move.
     () => ({
       beside,
       edit,
@@ -125,7 +125,7 @@ function Picture(props: CanvasProps) {
           connectionLineComponent={DrawnWire}
           colorMode={scheme}
           fitView
-          // Who comes to one thing reads it; who comes to none sees all.
+          // With a selection, zoom in enough to read it. Otherwise fit the whole graph.
           fitViewOptions={selection.nodes.size + selection.edges.size > 0 ? READABLE : WHOLE}
           minZoom={0.04}
           maxZoom={1.5}

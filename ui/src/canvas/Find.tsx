@@ -8,10 +8,10 @@ import { canvasText as text } from "../text/canvas";
 
 const FindField = lazy(() => import("./FindField").then((module) => ({ default: module.FindField })));
 
-/** At least so near is what was looked for. */
+/** Minimum zoom for a search result. */
 const NEAR = 0.8;
 
-/** Looks for a node by its id or by what it does, and goes there. */
+/** Finds a node by ID or description and navigates to it. */
 export function Find({
   graph,
   opened,

@@ -4,10 +4,10 @@ import type { Graph } from "../editor/graph";
 import { canvasText as text } from "../text/canvas";
 import { faceOf, whatOf } from "./faces";
 
-/** More are no help in a list: the search goes on. */
+/** Maximum results listed. Typing more narrows them down. */
 const SHOWN = 50;
 
-/** The nodes of a graph, to be searched by id and by what they do. It has the focus as soon as it is there. */
+/** A search field for nodes by ID or description. Focused on mount. */
 export function FindField({ graph, onChange }: { graph: Graph; onChange: (id: string | null) => void }) {
   const field = useRef<HTMLInputElement>(null);
   useEffect(() => field.current?.focus(), []);

@@ -1,7 +1,7 @@
 import { createElement } from "react";
 import { iconOf } from "./faces";
 
-/** The icon of a type of node, or of a kind of source or sink. What it is stands beside it in words. */
+/** The decorative icon for a step or connector type. */
 export function KindIcon({ type }: { type: string }) {
   return createElement(iconOf(type), {
     size: 18,

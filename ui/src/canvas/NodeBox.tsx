@@ -5,7 +5,7 @@ import { canvasText as text } from "../text/canvas";
 import { CanvasContext } from "./context";
 import { branchHeight, type BoxNode } from "./flow";
 
-/** A node: icon, name, one line of what it does, and what others show beside it. */
+/** A node: icon, name, one-line description and overlays. */
 export const NodeBox = memo(function NodeBox({ id, data }: NodeProps<BoxNode>) {
   const { beside, edit } = useContext(CanvasContext);
   const { node, face, ways: all, open, tone } = data;

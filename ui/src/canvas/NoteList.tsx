@@ -2,7 +2,7 @@ import { Paper, Stack, Title } from "@mantine/core";
 import { notesIn, paper } from "../editor/note";
 import type { Json } from "../format/exact";
 
-/** The notes of a workflow where there is no picture. `notes` is the member of its document. */
+/** A workflow's notes as a list, for views without a canvas. `notes` is the document's field. */
 export function NoteList({ notes, title }: { notes: Json; title: string }) {
   const all = notesIn(notes);
   if (all.length === 0) return null;

@@ -2,7 +2,7 @@ import { ViewportPortal } from "@xyflow/react";
 import { notesIn, paper } from "../editor/note";
 import type { Json } from "../format/exact";
 
-/** Notes beside the graph, to be read. `notes` is the member of a workflow's document. */
+/** Read-only notes on the canvas. `notes` is the document's field. */
 export function NotePapers({ notes }: { notes: Json }) {
   return (
     <ViewportPortal>

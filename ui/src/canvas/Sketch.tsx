@@ -4,8 +4,8 @@ import type { BoxNode, WireEdge } from "./flow";
 import { outline } from "./outline";
 
 /**
- * A large graph from afar, in one drawing that moves as a whole. What stands out, and what is selected, is drawn as always;
- * nodes near the pointer are there to be clicked, and are not seen.
+ * A zoomed-out large graph, drawn as a single SVG. Highlighted and selected elements render normally. Nodes
+ * near the pointer are mounted invisibly so that they can be clicked.
  */
 export const Sketch = memo(function Sketch({ nodes, edges }: { nodes: BoxNode[]; edges: WireEdge[] }) {
   const { wires, shapes } = outline(nodes, edges);

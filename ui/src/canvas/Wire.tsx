@@ -6,7 +6,7 @@ import { canvasText as text } from "../text/canvas";
 import { CanvasContext } from "./context";
 import type { BoxNode, WireEdge } from "./flow";
 
-/** An edge, and in its middle what others say of it. */
+/** An edge, with an overlay at its midpoint. */
 export const Wire = memo(function Wire(props: EdgeProps<WireEdge>) {
   const { id, source, target, selected } = props;
   const { beside, edit, labels } = useContext(CanvasContext);
@@ -42,7 +42,7 @@ export const Wire = memo(function Wire(props: EdgeProps<WireEdge>) {
   );
 });
 
-/** The wire that is being drawn. Over a node that it cannot lead to it says why. */
+/** The edge being drawn. Over an invalid target it shows the reason. */
 export function DrawnWire(props: ConnectionLineComponentProps<BoxNode>) {
   const { fromX, fromY, fromPosition, toX, toY, toPosition, fromNode, fromHandle, toNode } = props;
   const { edit } = useContext(CanvasContext);

@@ -5,7 +5,7 @@ import type { ReactNode } from "react";
 import { canvasText as text } from "../text/canvas";
 import { WHOLE } from "./sizes";
 
-/** Nearer, farther, all; and what a page adds to them. */
+/** Zoom in, zoom out and fit view, plus any buttons that the page adds. */
 export function ZoomButtons({ children }: { children?: ReactNode }) {
   const flow = useReactFlow();
   const buttons = [

@@ -59,7 +59,7 @@ test("from afar plain nodes and wires are one drawing each, without what stands 
   const edges = wires(graph, NOTHING.edges, (id) => (id === "b" ? "blocked" : undefined));
   const { shapes, wires: lines } = outline(nodes, edges);
   expect(shapes.match(/M\d+ \d+/g)).toEqual(["M0 100", "M300 100", "M600 0"]);
-  // Wires lead from the right border of one node to the left border of the next.
+  // Edges run from the right border of one node to the left border of the next.
   expect(lines.match(/M[\d.]+,[\d.]+/g)).toHaveLength(2);
   expect(lines).toMatch(/^M216,\d+L300,\d+ 300,\d+ 216,\d+zM51\d,/);
 });

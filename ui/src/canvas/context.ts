@@ -2,49 +2,49 @@ import { createContext, type ComponentType } from "react";
 import type { Wire } from "../editor/graph";
 import type { Place } from "../editor/layout";
 
-/** Where a wire begins. */
+/** The start of an edge. */
 export type Ending = Omit<Wire, "to">;
 
-/** Where a node is to be put: behind another one, or on an edge. */
+/** Where to add a node: after another node, or on an edge. */
 export type Spot = Ending | { readonly edge: string };
 
 /**
- * What is shown beside the picture's own content. Each component is drawn once for each node or edge, gets its id and
- * nothing else, and subscribes to its own value: so a value that changes draws one label anew and no picture.
+ * Overlays for nodes and edges. Each component is rendered once per element, receives only its ID and
+ * subscribes to its own value, so an update re-renders one label instead of the canvas.
  */
 export interface Beside {
-  /** At the upper corner of a node, in every size of the picture: a shape, or a text of few characters. */
+  /** In a node's top corner at every zoom level: a symbol or a few characters. */
   readonly Badge?: ComponentType<{ id: string }>;
-  /** A line of figures below what the node does; with it nodes are one line higher. */
+  /** A line of metrics below the description. Makes nodes one line taller. */
   readonly Figures?: ComponentType<{ id: string }>;
   /** On an edge. */
   readonly Wire?: ComponentType<{ id: string }>;
 }
 
 /**
- * What can be done to the graph. Without it the picture is to be looked at only. Keep it the same object: a new one draws
- * everything anew.
+ * Editing callbacks. Without them the canvas is read-only. Keep the object stable: a new one re-renders
+ * everything.
  */
 export interface Editing {
-  /** Why a wire is not possible; it is said while the wire is drawn. */
+  /** Why a connection is invalid. Shown while the edge is being drawn. */
   readonly refusal: (wire: Wire) => string | undefined;
   readonly onConnect: (wire: Wire) => void;
   readonly onMove: (places: ReadonlyMap<string, Place>) => void;
-  /** Somebody wants a node there; `at` is where on the screen they look. */
+  /** The user wants to add a node. `at` is the screen position to anchor the picker to. */
   readonly onAdd: (spot: Spot, at: DOMRect) => void;
-  /** A wire whose end is to be clicked: none has to be dragged. */
+  /** An edge whose target is chosen by clicking instead of dragging. */
   readonly pending?: Pending | undefined;
 }
 
 export interface Pending extends Ending {
-  /** Why it cannot lead to others, by their ids. */
+  /** Invalid targets and their reasons, by node ID. */
   readonly refused: ReadonlyMap<string, string>;
 }
 
 interface Shared {
   readonly beside: Beside;
   readonly edit: Editing | undefined;
-  /** Where labels of edges are drawn; nothing before the picture is there, and where none can be read. */
+  /** The container for edge labels; `undefined` before mount and when labels are too small to read. */
   readonly labels: Element | undefined;
 }
 

@@ -45,7 +45,7 @@ import { lineOf } from "../format/connection";
 import { isObject, member, scalar, type Json, type JsonObject } from "../format/exact";
 import { unitText } from "../text/units";
 
-/** What a node looks like: its kind as icon and word, and one line of what it does. */
+/** A node's appearance: icon, type name and one-line description. */
 export interface Face {
   readonly icon: Icon;
   readonly kind: string;
@@ -110,12 +110,12 @@ const ICONS: Readonly<Record<string, Icon>> = {
   wait: IconHourglass,
 };
 
-/** The icon of a type of node, or of a kind of source or sink. */
+/** The icon for a step or connector type. */
 export function iconOf(type: string): Icon {
   return ICONS[type] ?? (type === "source" || type === "sink" ? IconServer2 : IconQuestionMark);
 }
 
-/** A condition as it is read aloud. */
+/** Formats a condition as readable text. */
 function condition(value: Json): string {
   return ["field", "operator", "value"]
     .map((name) => scalar(member(value, name)))
@@ -123,7 +123,7 @@ function condition(value: Json): string {
     .trim();
 }
 
-/** What a node does, on one line; nothing for sources and sinks, whose own document says it. */
+/** A node's one-line description. Empty for sources and sinks, which are described by their own documents. */
 export function doing(node: GraphNode): string {
   const { config } = node;
   const program = scalar(member(config, "vrl")).trim();
@@ -141,10 +141,10 @@ export function doing(node: GraphNode): string {
     .join(", ");
 }
 
-/** A face without its icon, in one line. */
+/** A node's type and description on one line. */
 export const whatOf = ({ kind, line }: Face) => (line === "" ? kind : `${kind}: ${line}`);
 
-/** The face of a node; `connection` is the source or sink that it stands for, where it is known. */
+/** A node's appearance. `connection` is the source or sink that it references, if known. */
 export function faceOf(node: GraphNode, connection: JsonObject | undefined): Face {
   if (node.type !== "source" && node.type !== "sink") {
     return { icon: iconOf(node.type), kind: node.type, line: doing(node) };

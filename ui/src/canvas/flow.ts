@@ -5,16 +5,16 @@ import { canvasText as text } from "../text/canvas";
 import { faceOf, type Face } from "./faces";
 import type { Ends } from "./useEnds";
 
-/** How something stands out of the picture. */
+/** A highlight style. */
 export type Tone = "bad" | "blocked";
 
 export type BoxNode = Node<
   {
     readonly node: GraphNode;
     readonly face: Face;
-    /** Its ways out. */
+    /** The node's outputs. */
     readonly ways: readonly (string | undefined)[];
-    /** Those that nothing follows yet. */
+    /** Outputs that are not connected. */
     readonly open: readonly (string | undefined)[];
     tone: Tone | undefined;
   },
@@ -22,7 +22,7 @@ export type BoxNode = Node<
 >;
 export type WireEdge = Edge<{ readonly edge: GraphEdge }, "wire">;
 
-/** What is selected: nodes and edges by their ids. */
+/** The IDs of the selected nodes and edges. */
 export interface Selection {
   readonly nodes: ReadonlySet<string>;
   readonly edges: ReadonlySet<string>;
@@ -30,15 +30,15 @@ export interface Selection {
 
 export const NOTHING: Selection = { nodes: new Set(), edges: new Set() };
 
-/** Side of a handle, in pixels; its middle is on the border of the node. */
+/** Handle size in pixels. A handle is centered on the node's border. */
 const HANDLE = 10;
 
-/** How far down a node its branch leaves, from 0 to 1. */
+/** The vertical position of a branch on its node, from 0 to 1. */
 export function branchHeight(at: number, of: number): number {
   return (at + 1) / (of + 1);
 }
 
-/** Where wires end at a node. They are known and not measured, so that nothing jumps after the first frame. */
+/** A node's handles. Computed instead of measured, so that nothing shifts after the first frame. */
 function handles(all: readonly (string | undefined)[], height: number): NodeHandle[] {
   const size = { width: HANDLE, height: HANDLE };
   return [
@@ -61,20 +61,20 @@ function handles(all: readonly (string | undefined)[], height: number): NodeHand
   ];
 }
 
-/** What the boxes of a picture are made of. */
+/** Input for building React Flow nodes. */
 export interface Drawn {
   readonly graph: Graph;
   readonly ends: Ends;
   readonly selected: ReadonlySet<string>;
-  /** Where nodes are that are being dragged. */
+  /** Positions of the nodes being dragged. */
   readonly moving: ReadonlyMap<string, Place>;
-  /** The one node that Tab leads to. */
+  /** The only node in the tab order. */
   readonly entry: string | undefined;
   readonly height?: number;
   readonly tone?: ((id: string) => Tone | undefined) | undefined;
 }
 
-/** Makes the boxes of a graph whose nodes have places. */
+/** Builds React Flow nodes from a graph with positions. */
 export function boxes(drawn: Drawn): BoxNode[] {
   const { graph, ends, selected, moving, entry, height = NODE_HEIGHT, tone } = drawn;
   const next = new Map<string, GraphEdge[]>();
@@ -111,7 +111,7 @@ export function boxes(drawn: Drawn): BoxNode[] {
   });
 }
 
-/** Makes the wires. */
+/** Builds React Flow edges. */
 export function wires(
   graph: Graph,
   selected: ReadonlySet<string>,
@@ -166,7 +166,7 @@ function sameWire(one: WireEdge, other: WireEdge): boolean {
   );
 }
 
-/** Keeps the objects of before that say the same, so that only what changed is drawn anew. */
+/** Reuses unchanged objects, so that only changed elements re-render. */
 function kept<T extends { readonly id: string }>(
   before: readonly T[],
   fresh: readonly T[],

@@ -1,16 +1,16 @@
 import type { BoxNode, WireEdge } from "./flow";
 
-/** Where a wire begins or ends at a node. */
+/** The point where an edge attaches to a node. */
 function endOf(node: BoxNode, type: "source" | "target", branch: string | null | undefined) {
   const handle = node.handles?.find((each) => each.type === type && (each.id ?? null) === (branch ?? null));
   const { x, y } = node.position;
   return { x: x + (type === "source" ? (node.width ?? 0) : 0), y: y + (handle?.y ?? 0) };
 }
 
-/** Half the width of a wire, in the picture's measure. */
+/** Half the width of an edge, in canvas units. */
 const HALF = 5;
 
-/** A straight band that is filled: hundreds of lines that are stroked take a browser several frames. */
+/** Draws an edge as a filled band, because stroking hundreds of lines takes a browser several frames. */
 function wirePath(from: BoxNode, to: BoxNode, branch: string | null | undefined): string {
   const [begin, end] = [endOf(from, "source", branch), endOf(to, "target", null)];
   const angle = Math.atan2(end.y - begin.y, end.x - begin.x);
@@ -20,8 +20,8 @@ function wirePath(from: BoxNode, to: BoxNode, branch: string | null | undefined)
 }
 
 /**
- * The plain nodes of a picture as one shape, and its plain wires as another. What stands out is in neither, nor is what is
- * selected: both stay the same while that is dragged.
+ * One path for all plain nodes and one for all plain edges. Highlighted and selected elements are excluded,
+ * so both paths stay the same during a drag.
  */
 export function outline(nodes: readonly BoxNode[], edges: readonly WireEdge[]) {
   const known = new Map(nodes.map((node) => [node.id, node]));

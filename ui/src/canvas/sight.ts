@@ -1,11 +1,11 @@
 import type { BoxNode, WireEdge } from "./flow";
 
-/** More nodes than a browser changes within a frame when all of them are elements of the page. */
+/** Above this many nodes, a browser cannot update them all as DOM elements within one frame. */
 const MANY = 100;
 
 export const isLarge = (nodes: readonly unknown[]) => nodes.length > MANY;
 
-/** A part of the picture, in its own measure. */
+/** A rectangle in canvas units. */
 export interface Area {
   readonly left: number;
   readonly top: number;
@@ -13,7 +13,7 @@ export interface Area {
   readonly bottom: number;
 }
 
-/** Nodes and edges of a picture. */
+/** The nodes and edges of a canvas. */
 export interface Elements {
   readonly nodes: BoxNode[];
   readonly edges: WireEdge[];
@@ -36,7 +36,7 @@ const around = (one: Area, other: Area): Area => ({
 const meet = (one: Area, other: Area) =>
   one.left <= other.right && other.left <= one.right && one.top <= other.bottom && other.top <= one.bottom;
 
-/** The nodes that lie farthest to each side: whoever shows them shows all. */
+/** The outermost node on each side. Fitting these fits the whole graph. */
 function outermost(nodes: readonly BoxNode[]): BoxNode[] {
   const least = (by: (node: BoxNode) => number) =>
     nodes.reduce((best, node) => (by(node) < by(best) ? node : best));
@@ -46,7 +46,10 @@ function outermost(nodes: readonly BoxNode[]): BoxNode[] {
   ]);
 }
 
-/** What has to be in the page of a large graph: what touches an area, is selected or stands out, and where Tab leads. */
+/**
+ * The elements of a large graph to mount: those that intersect an area, are selected or highlighted, or are
+ * in the tab order.
+ */
 export function inSight({ nodes, edges }: Elements, area: Area | undefined): Elements {
   const areas = new Map(nodes.map((node) => [node.id, areaOf(node)]));
   const touches = (from: string, to: string) => {

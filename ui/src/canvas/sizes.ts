@@ -1,6 +1,6 @@
 /**
- * How large the picture is shown, in steps: text grows against the zoom, so that none is read below 9 px; where there is no
- * room for it any more, icon and badge stay, and in the end the shape alone. `canvas.css` has the sizes.
+ * Zoom levels. Text scales inversely to zoom, so that it is never below 9 px. When it no longer fits, only
+ * the icon and badge remain, and finally just the shape. `canvas.css` defines the sizes.
  */
 const SIZES = [
   { below: 0.25, size: "dots" },
@@ -11,13 +11,13 @@ const SIZES = [
 
 export type Size = (typeof SIZES)[number]["size"] | "full";
 
-/** The step that a zoom belongs to. */
+/** The level for a zoom factor. */
 export function sizeOf(zoom: number): Size {
   return SIZES.find((each) => zoom < each.below)?.size ?? "full";
 }
 
-/** How the whole picture is shown: not larger than it is. */
+/** Fits the whole graph, without zooming in past 100%. */
 export const WHOLE = { padding: 0.12, maxZoom: 1 } as const;
 
-/** The same, as long as names can be read in it. */
+/** Fits the graph, but keeps names readable. */
 export const READABLE = { ...WHOLE, minZoom: 0.5 } as const;

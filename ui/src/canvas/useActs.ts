@@ -5,7 +5,7 @@ import type { Editing } from "./context";
 import type { BoxNode, WireEdge } from "./flow";
 import type { Picked } from "./walk";
 
-/** Whether a click adds to what is selected. */
+/** Whether a click extends the selection. */
 const picksMore = (event: MouseEvent) => event.ctrlKey || event.metaKey || event.shiftKey;
 
 const wireOf = ({ source, target, sourceHandle }: Connection | WireEdge) => ({
@@ -15,8 +15,8 @@ const wireOf = ({ source, target, sourceHandle }: Connection | WireEdge) => ({
 });
 
 /**
- * What clicks open, and what wires that are drawn come to. The functions stay the same ones: every node and every edge is
- * given them, and would be drawn anew for others.
+ * Click and connect handlers. They are stable, because every node and edge receives them and would otherwise
+ * re-render.
  */
 export function useActs(edit: Editing | undefined, onOpen: ((what: Picked) => void) | undefined) {
   const pending = edit?.pending;
@@ -27,7 +27,7 @@ export function useActs(edit: Editing | undefined, onOpen: ((what: Picked) => vo
     onConnect: useCallbackRef((wire: Connection) => edit?.onConnect(wireOf(wire))),
     onConnectEnd: useCallbackRef(
       (event: globalThis.MouseEvent | TouchEvent, { fromNode, fromHandle, toNode }: FinalConnectionState) => {
-        // A wire that was let go over nothing asks what is to be there.
+        // Dropping an edge on empty canvas prompts for a node to add.
         if (!fromNode || toNode) return;
         const at = "changedTouches" in event ? event.changedTouches[0] : event;
         const spot = { from: fromNode.id, branch: fromHandle.id ?? undefined };

@@ -6,7 +6,7 @@ import type { BoxNode, Selection, WireEdge } from "./flow";
 
 const NONE: ReadonlyMap<string, Place> = new Map();
 
-/** The set with some ids in it, and others out of it. */
+/** Applies additions and removals to a set of IDs. */
 function after(
   before: ReadonlySet<string>,
   changes: readonly (NodeChange<BoxNode> | EdgeChange<WireEdge>)[],
@@ -20,14 +20,14 @@ function after(
   return ids;
 }
 
-/** Follows what is done with the pointer: what is selected, and nodes while they are dragged. Its functions stay the same ones. */
+/** Tracks pointer selection and node dragging. The returned functions are stable. */
 export function useChanges(
   selection: Selection,
   select: (next: Selection) => void,
   onMove: ((places: ReadonlyMap<string, Place>) => void) | undefined,
 ) {
   const [moving, setMoving] = useState(NONE);
-  // One click changes nodes and edges one after the other, before anything is drawn.
+  // One click updates nodes and then edges, with no render in between.
   const latest = useRef(selection);
   useEffect(() => {
     latest.current = selection;

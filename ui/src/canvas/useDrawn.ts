@@ -23,7 +23,7 @@ interface Given {
   readonly edgeTone: ((id: string) => Tone | undefined) | undefined;
 }
 
-/** What is drawn of a graph. What says the same as before is the same object, so that it is not drawn anew. */
+/** The React Flow elements for a graph. Unchanged elements keep their identity, so they do not re-render. */
 export function useDrawn(given: Given): { nodes: BoxNode[]; edges: WireEdge[] } {
   const { graph, selection, moving, entry, height, nodeTone, edgeTone } = given;
   const ends = useEnds(graph);

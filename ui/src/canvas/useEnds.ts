@@ -4,13 +4,13 @@ import { connectionQuery, type HeldConnection } from "../api/connections";
 import type { Graph } from "../editor/graph";
 import type { JsonObject } from "../format/exact";
 
-/** Documents of the sources and sinks that a graph names, by the id of their node. */
+/** The source and sink documents that a graph references, by node ID. */
 export type Ends = ReadonlyMap<string, JsonObject>;
 
 const documents = (results: readonly UseQueryResult<HeldConnection>[]) =>
   results.map((result) => result.data?.document);
 
-/** Reads the sources and sinks that a graph names; a graph has 65 at most. */
+/** Loads the sources and sinks that a graph references (at most 65). */
 export function useEnds(graph: Graph): Ends {
   const named = useMemo(
     () =>

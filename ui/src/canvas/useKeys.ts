@@ -15,13 +15,13 @@ import type { Selection } from "./flow";
 import { READABLE } from "./sizes";
 import { isStep, leaving, walk, type Picked } from "./walk";
 
-/** What a page can ask of the picture. */
+/** The canvas's imperative API. */
 export interface CanvasHandle {
-  /** Goes to a node or an edge: it is selected, has the focus, and is in view. */
+  /** Selects, focuses and reveals a node or edge. */
   readonly go: (to: Picked) => void;
-  /** Brings a node into view. */
+  /** Scrolls a node into view. */
   readonly reveal: (id: string) => void;
-  /** The place in the picture that is at a point of the window. */
+  /** Converts window coordinates to canvas coordinates. */
   readonly placeAt: (x: number, y: number) => Place;
 }
 
@@ -35,7 +35,7 @@ interface Given {
   readonly handle: Ref<CanvasHandle> | undefined;
 }
 
-/** The node or edge that an element is; nothing where it is within one. */
+/** The node or edge that a DOM element represents; `undefined` for elements nested inside one. */
 export function pickedAt(target: EventTarget): Picked | undefined {
   if (!(target instanceof Element)) return undefined;
   const id = target.getAttribute("data-id");
@@ -44,13 +44,13 @@ export function pickedAt(target: EventTarget): Picked | undefined {
   return target.classList.contains("react-flow__edge") ? { edge: id } : undefined;
 }
 
-/** One thing, selected. */
+/** A selection of a single element. */
 export const only = (picked: Picked): Selection =>
   "node" in picked
     ? { nodes: new Set([picked.node]), edges: new Set() }
     : { nodes: new Set(), edges: new Set([picked.edge]) };
 
-/** Going through the picture by keys; Tab comes to one node of it, not to each of five hundred. */
+/** Keyboard navigation. Only one node is in the tab order, however many there are. */
 export function useKeys({ graph, root, selection, select, onOpen, onFind, handle }: Given) {
   const [last, setLast] = useState<string>();
   const reveal = useReveal(graph);
@@ -59,7 +59,7 @@ export function useKeys({ graph, root, selection, select, onOpen, onFind, handle
     [selected, last].find((id) => graph.nodes.some((node) => node.id === id)) ?? graph.nodes[0]?.id;
   const go = (to: Picked) => {
     const [kind, id] = "node" in to ? ["node", to.node] : ["edge", to.edge];
-    // Of a large graph it may come into the page only by being selected.
+    // In a large graph, the element may not be mounted until it is selected.
     flushSync(() => select(only(to)));
     const found = root.current?.querySelector<HTMLElement | SVGElement>(
       `.react-flow__${kind}[data-id="${CSS.escape(id)}"]`,
@@ -71,12 +71,12 @@ export function useKeys({ graph, root, selection, select, onOpen, onFind, handle
   useImperativeHandle(handle, () => ({
     go,
     reveal: (id) => {
-      // The whole picture if it can be read, else as much of it as is near.
+      // Fit the whole graph if it stays readable, otherwise the area around the node.
       if (reveal(id)) void fitView(READABLE).then(() => reveal(id));
     },
     placeAt: (x, y) => screenToFlowPosition({ x, y }),
   }));
-  // A panel that opens beside the picture must not hide what it is about.
+  // A side panel must not hide the element that it describes.
   const width = useStore((store) => store.width);
   useEffect(() => {
     if (selected !== undefined && selection.nodes.size === 1) reveal(selected);
@@ -106,11 +106,11 @@ export function useKeys({ graph, root, selection, select, onOpen, onFind, handle
   };
 }
 
-/** Room between what is revealed and the border, in pixels; behind a node is where the next one is added. */
+/** Margins around a revealed node, in pixels. The larger one leaves room for the add button. */
 const MARGIN = 24;
 const BEHIND = 56;
 
-/** Moves the picture by as little as brings a node into view, and says whether it had to. */
+/** Pans just enough to reveal a node, and returns whether it had to. */
 function useReveal(graph: Graph): (id: string) => boolean {
   const flow = useReactFlow();
   const store = useStoreApi();

@@ -3,13 +3,13 @@ import { useMemo, useState, type PointerEvent } from "react";
 import { shallow } from "zustand/shallow";
 import { inSight, isLarge, type Area, type Elements } from "./sight";
 
-/** Areas end at multiples of this, in the picture's measure, so that they seldom change. */
+/** Areas snap to this grid, in canvas units, so that they rarely change. */
 const GRID = 256;
 
-/** Buttons and labels stand so far beside their node. */
+/** How far buttons and labels extend beyond their node. */
 const OVERHANG = 64;
 
-/** So far around the pointer a sketch can be clicked, in pixels of the screen. */
+/** The clickable radius around the pointer on a sketch, in screen pixels. */
 const REACH = 24;
 
 const onGrid = (from: { x: number; y: number }, to: { x: number; y: number }): Area => ({
@@ -19,12 +19,15 @@ const onGrid = (from: { x: number; y: number }, to: { x: number; y: number }): A
   bottom: Math.ceil((to.y + OVERHANG) / GRID) * GRID,
 });
 
-/** What is in the page: all of a small graph, of a large one what is in view, and of a sketch what is near the pointer. */
+/**
+ * The elements to mount: all of a small graph, the visible part of a large one, or the part of a sketch near
+ * the pointer.
+ */
 export function useSight({ nodes, edges }: Elements, sketched: boolean) {
   const large = isLarge(nodes);
   const { screenToFlowPosition } = useReactFlow();
   const view = useStore(({ transform: [x, y, zoom], width, height, userSelectionActive }) => {
-    // A frame that is drawn around nodes takes only those that are there.
+    // Box selection only includes mounted nodes.
     if (!large || (sketched && !userSelectionActive)) return undefined;
     return onGrid({ x: -x / zoom, y: -y / zoom }, { x: (width - x) / zoom, y: (height - y) / zoom });
   }, shallow);

@@ -1,18 +1,18 @@
 import type { Graph } from "../editor/graph";
 import { placeOf } from "../editor/layout";
 
-/** A node or an edge that keys act on. */
+/** The node or edge that has keyboard focus. */
 export type Picked = { readonly node: string } | { readonly edge: string };
 
 const STEPS = { ArrowLeft: -1, ArrowRight: 1, ArrowUp: -1, ArrowDown: 1 } as const;
 export type Step = keyof typeof STEPS;
 
-/** Whether a key goes from one thing to another. */
+/** Whether a key is a navigation key. */
 export const isStep = (key: string): key is Step => Object.hasOwn(STEPS, key);
 
 /**
- * Where an arrow leads from a node or an edge: left and right follow the edges, up and down go to the nearest node there. From
- * an edge, left and right go to its ends, up and down to the others that leave the same node.
+ * The target of an arrow key. From a node, left and right follow edges, and up and down go to the nearest
+ * node. From an edge, left and right go to its ends, and up and down go to sibling edges.
  */
 export function walk(graph: Graph, from: Picked, step: Step): Picked | undefined {
   if ("edge" in from) return fromEdge(graph, from.edge, step);
@@ -36,7 +36,7 @@ function fromEdge(graph: Graph, id: string, step: Step): Picked | undefined {
   return other === undefined ? undefined : { edge: other };
 }
 
-/** Edges that leave a node, the highest end first. */
+/** A node's outgoing edges, ordered by target from top to bottom. */
 export function leaving(graph: Graph, node: string): string[] {
   const heights = new Map(graph.nodes.map((each) => [each.id, placeOf(each)?.y ?? 0]));
   const height = (id: string) => heights.get(id) ?? 0;
@@ -53,7 +53,7 @@ function highest(graph: Graph, ids: readonly string[]): Picked | undefined {
   return first && { node: first.id };
 }
 
-/** The nearest node above or below; sideways counts double, so that a column stays one. */
+/** The nearest node above or below. Horizontal distance counts double, to stay within a column. */
 function nearest(graph: Graph, id: string, way: number): Picked | undefined {
   const here = graph.nodes.find((node) => node.id === id);
   const from = here && placeOf(here);

@@ -7,7 +7,7 @@ import type { Listing } from "./useListing";
 
 const text = databaseText.list;
 
-/** Asks the server for its tables, and says why it does not answer. */
+/** The button that lists the server's tables, and its error. */
 export function Ask({ listing, label = text.ask }: { listing: Listing; label?: string }) {
   const { query, isFilled, isStale, ask } = listing;
   const isThere = query.data !== undefined;

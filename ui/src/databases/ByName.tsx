@@ -5,7 +5,7 @@ import { databaseText } from "../text/databases";
 
 const text = databaseText.chosen;
 
-/** A name that is typed: of a table that is still to come, or of a whole schema. */
+/** Adds an entry by name, for a table that does not exist yet or a whole schema. */
 export function ByName({ onAdd }: { onAdd: (name: string) => void }) {
   const [typed, setTyped] = useState("");
   const add = () => {
@@ -26,11 +26,11 @@ export function ByName({ onAdd }: { onAdd: (name: string) => void }) {
         onChange={(event) => setTyped(event.currentTarget.value)}
         onKeyDown={(event) => {
           if (event.key !== "Enter") return;
-          // The form around it is not sent by it.
+          // Do not submit the enclosing form.
           event.preventDefault();
           add();
         }}
-        // What was typed and not added would be lost with the next click, on Save perhaps.
+        // Add on blur, or typed text would be lost when the user clicks Save.
         onBlur={add}
       />
       <Button size="xs" variant="default" onClick={add}>

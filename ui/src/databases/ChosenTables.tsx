@@ -11,29 +11,31 @@ import { SampleRows } from "./SampleRows";
 
 const text = databaseText.chosen;
 
-/** So many are shown before somebody asks for all. */
+/** Number of entries shown initially. */
 const SHOWN = 12;
 
 interface Props {
   readonly pointer: string;
   readonly chosen: Chosen;
   readonly place: Place;
-  /** What the server has, once it was asked. */
+  /** The server's tables, once listed. */
   readonly datasets: readonly Dataset[] | undefined;
-  /** What the server was asked with, where it can show rows. */
+  /** The configuration used for listing, if the server supports previews. */
   readonly asked: string | undefined;
   readonly readOnly: boolean;
   readonly onChange: (next: readonly string[]) => void;
 }
 
-/** What stands in the configuration, each as it was written; a sample of those that are there, and word of those that are not. */
+/**
+ * The configured tables as written, with a preview for those that exist and a warning for those that do not.
+ */
 export function ChosenTables({ pointer, chosen, place, datasets, asked, readOnly, onChange }: Props) {
   const { problems } = useContext(FormContext);
   const { entries } = chosen;
   const [isWhole, setWhole] = useState(false);
   const [open, setOpen] = useState<string>();
   const catalog = useMemo(() => datasets && new Catalog(datasets, place), [datasets, place]);
-  // What is wrong comes first: it would hide behind the others.
+  // Sort problems first, so that they are not hidden.
   const order = useMemo(() => {
     const all = entries.map((entry, at) => ({ entry, at, isMissing: catalog?.has(entry) === false }));
     return [...all.filter((each) => each.isMissing), ...all.filter((each) => !each.isMissing)];

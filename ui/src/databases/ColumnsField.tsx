@@ -16,7 +16,7 @@ import { ComingContext } from "./message";
 
 const text = databaseText.columns;
 
-/** Which field fills which column of a sink's table: proposed from the columns of both sides, each to be changed, or by hand. */
+/** Maps message fields to a sink's columns, from editable suggestions or manually. */
 export function ColumnsField({
   side,
   document,
@@ -27,7 +27,7 @@ export function ColumnsField({
   const isOne = table !== "" && !table.includes("{");
   const coming = useContext(ComingContext);
   const take = ({ source, target }: Sides) => {
-    // A table that is still to be made gets the names that there are.
+    // A table that does not exist yet gets the source's column names.
     const matches = propose(source, target.length > 0 ? target : source);
     if (source.length > 0) props.onChange(entriesOf(matches, target) as unknown as Json);
   };
@@ -72,7 +72,7 @@ export function ColumnsField({
   );
 }
 
-/** Each entry with all that it can be told, behind a button: many columns are long. */
+/** The full form for each column, collapsed because it can be long. */
 function ByHand(props: FieldProps) {
   const { problems } = useContext(FormContext);
   const isWrong = problems.some((problem) => problem.pointer.startsWith(props.pointer));

@@ -13,7 +13,7 @@ import { Matches } from "./Matches";
 import { columnsOf } from "./message";
 import { calledOf, readName } from "./names";
 
-/** Fills the columns of a table from the fields of the message that comes to it: proposed at once, each to be changed. */
+/** Suggests an editable column mapping from the fields of the sample message. */
 export function FromMessage({
   side,
   document,

@@ -13,32 +13,32 @@ import { calledOf, filled, readName } from "./names";
 
 const text = databaseText.columns;
 
-/** The columns of a source's table, and of the table that a sink writes. */
+/** The columns of a source table and of a sink's target table. */
 export interface Sides {
   readonly source: readonly Column[];
-  /** Nothing where the table is still to be made. */
+  /** Empty if the table does not exist yet. */
   readonly target: readonly Column[];
 }
 
 interface Props {
   readonly side: Side;
   readonly document: JsonObject;
-  /** The table that is written, as the configuration names it; messages may fill places in it. */
+  /** The target table as configured. May contain placeholders. */
   readonly table: string;
-  /** The word on the button that asks both servers. */
+  /** The label of the button that queries both servers. */
   readonly go: string;
   readonly onFound?: (sides: Sides) => void;
-  /** What is made of the columns. */
+  /** Renders the result. */
   readonly children: (sides: Sides) => ReactNode;
 }
 
-/** Tables that a source names one by one. */
+/** The tables that a source lists explicitly. */
 function tablesOf(source: Json | undefined): string[] {
   const tables = member(member(source, "config"), "tables");
   return Array.isArray(tables) ? tables.map(scalar).filter((name) => !name.endsWith(".*")) : [];
 }
 
-/** Asks which table of which source fills the one that is written, and looks the columns of both up. */
+/** Lets the user select a source table, then loads its columns and those of the target table. */
 export function Lookup({ side, document, table, go, onFound, children }: Props) {
   const { data } = useQuery(connectionsQuery("sources", { page: 1, limit: 200 }));
   const sources = (data?.data ?? []).map(documentOf).filter((source) => tablesOf(source).length > 0);

@@ -11,7 +11,7 @@ import { bare, holds, unfilled } from "./match";
 
 const text = databaseText.columns;
 
-/** How a sink that goes by names fills its table, and what comes of columns that have no namesake there. */
+/** For sinks that match columns by name: shows the mapping and what happens to unmatched columns. */
 export function MappingField({
   side,
   document,
@@ -20,7 +20,7 @@ export function MappingField({
 }: FieldProps & {
   side: Side;
   document: JsonObject;
-  /** The table that is written where none is named. */
+  /** The default target table. */
   table: string;
 }) {
   const said = (name: string) => scalar(member(member(document, "config"), name));

@@ -9,13 +9,13 @@ import { fits, unfilled } from "./match";
 
 const text = databaseText.columns;
 
-/** The choice that a column goes nowhere. */
+/** The option value for a skipped column. */
 const NOWHERE = "";
 
-/** The type of a column as people read it. */
+/** Formats a column's type for display. */
 export const typeOf = ({ native, kind, list }: Column) => native || `${kind}${list ? "[]" : ""}`;
 
-/** Each column of the source with the one that it goes to, and what may not fit there. */
+/** Each source column with its target column and any type mismatch. */
 export function Matches({
   sides: { source, target },
   value,

@@ -11,7 +11,7 @@ import "./databases.css";
 
 const text = databaseText.sample;
 
-/** The columns of a table and its first rows, asked for once. */
+/** A table's columns and first rows, fetched once. */
 export const sampleQuery = (side: Side, asked: string, name: string) => ({
   queryKey: ["discovery", side, asked, name],
   queryFn: () => sampleOf(side, parseExact(asked) as JsonObject, name),
@@ -19,7 +19,7 @@ export const sampleQuery = (side: Side, asked: string, name: string) => ({
   staleTime: Infinity,
 });
 
-/** The first rows of a table, as its source would bring them. */
+/** A table's first rows, as its source would emit them. */
 export function SampleRows({ asked, name }: { asked: string; name: string }) {
   const query = useQuery(sampleQuery("sources", asked, name));
   return <Loaded query={query}>{(sample) => <Rows name={name} sample={sample} />}</Loaded>;
@@ -69,7 +69,7 @@ function Rows({ name, sample: { columns, rows } }: { name: string; sample: Sampl
   );
 }
 
-/** Whatever people have written stays text. */
+/** User data is always rendered as text. */
 function Shown({ cell }: { cell: Cell }) {
   if (cell.is === "text") return cell.text;
   return (

@@ -15,7 +15,7 @@ import { useListing } from "./useListing";
 
 const text = databaseText.one;
 
-/** The one table that a sink writes: typed, perhaps with places that messages fill, or chosen among those that are there. */
+/** A sink's target table: typed, possibly with placeholders, or selected from the existing tables. */
 export function TableField({ side, document, ...props }: FieldProps & { side: Side; document: JsonObject }) {
   const { readOnly } = useInput(props);
   const [isOpen, { open, close }] = useDisclosure(false);
@@ -51,7 +51,7 @@ export function TableField({ side, document, ...props }: FieldProps & { side: Si
               onToggle={({ table }) => {
                 if (!table) return;
                 props.onChange(spelled(table, place.quote));
-                // What comes next stands below, and not behind a long list.
+                // Close the list so that it does not push the next field out of view.
                 if (setPlace) close();
               }}
               several={false}

@@ -10,22 +10,22 @@ import "./databases.css";
 
 const text = databaseText.list;
 
-/** So high a row is. */
+/** Row height. */
 const ROW_PX = 32;
 
 interface Props {
   readonly datasets: readonly Dataset[];
-  /** Whether a table, or a schema, is chosen, and how. */
+  /** Whether and how a table or schema is selected. */
   readonly by: (row: Row) => By | undefined;
   readonly onToggle: (row: Row) => void;
-  /** Several can be chosen, and whole schemas. */
+  /** Allows selecting multiple tables and whole schemas. */
   readonly several: boolean;
   readonly readOnly?: boolean;
-  /** What can be done with all that the search has found. */
+  /** Actions on all search results. */
   readonly beside?: (found: readonly Dataset[]) => ReactNode;
 }
 
-/** Tables below their schemas, with a search. Only what is seen is drawn: there may be thousands. */
+/** A searchable list of tables grouped by schema. Virtualized, because there can be thousands. */
 export function TableList({ datasets, by, onToggle, several, readOnly = false, beside }: Props) {
   const [typed, setTyped] = useState("");
   const rows = useMemo(() => foundRows(datasets, typed), [datasets, typed]);
@@ -85,11 +85,11 @@ export function TableList({ datasets, by, onToggle, several, readOnly = false, b
             seen.scrollToOffset(0);
           }}
           onKeyDown={(event) => {
-            // The form around it is not sent by a search.
+            // Searching must not submit the enclosing form.
             if (event.key === "Enter") event.preventDefault();
             if (event.key === "ArrowDown") {
               event.preventDefault();
-              // To what was searched for, not to the schema above it.
+              // Activate the first matching table, not its schema heading.
               setActive(
                 Math.max(
                   0,
@@ -156,7 +156,7 @@ export function TableList({ datasets, by, onToggle, several, readOnly = false, b
   );
 }
 
-/** What a row says: the name of a table and how large it is, or of a schema and how many tables it has. */
+/** A row: a table's name and size, or a schema's name and table count. */
 function Line({ row, how, several }: { row: Row; how: By | undefined; several: boolean }) {
   if (!row.table) {
     return (

@@ -16,7 +16,7 @@ import { useListing } from "./useListing";
 
 const text = databaseText.list;
 
-/** The tables that a source reads: ticked among those of its server, or typed by hand. */
+/** The tables that a source reads: selected from the server's list, or typed. */
 export function TablesField({ side, document, ...props }: FieldProps & { side: Side; document: JsonObject }) {
   const { readOnly } = useInput(props);
   const { value, onChange } = props;
@@ -33,7 +33,7 @@ export function TablesField({ side, document, ...props }: FieldProps & { side: S
     return chosen.all(row.schema) ? "name" : undefined;
   };
   const toggle = ({ schema, table }: Row) => {
-    // What comes with all of its schema is not taken out alone.
+    // A table included through its schema cannot be deselected individually.
     if (table && chosen.by(table) === "schema") return;
     set(table ? chosen.toggled(table) : chosen.toggledAll(schema));
   };

@@ -4,22 +4,22 @@ import { withMember } from "../forms/schema";
 import type { Place } from "./chosen";
 import type { Name, Origin } from "./names";
 
-/** Keys of which one says where a database is. */
+/** Keys that can hold a database's address. */
 const ADDRESSES = ["connection_string", "host", "path", "uri", "url"];
 
-/** Keys that say what of it is wanted, not where it is. */
+/** Keys that select data instead of identifying the server. */
 const WANTED = ["tables", "table", "columns", "mapping"];
 
-/** A list of tables that every kind of source takes; nothing is read by it. */
+/** A table list that every source type accepts. Nothing is read from it. */
 const ANY = ["any.*"];
 
-/** Whether a connection says where its server is. A secret that is kept says so too. */
+/** Whether a connection has a server address. A stored secret counts. */
 export function isFilled(document: Json): boolean {
   const config = member(document, "config");
   return ADDRESSES.some((name) => scalar(member(config, name)).trim() !== "");
 }
 
-/** The document that a server is asked with: where it is, and nothing that may be half typed yet. */
+/** The document used for discovery: connection settings only, without fields that may be incomplete. */
 export function askedOf(side: Side, document: JsonObject): JsonObject {
   const config = without((member(document, "config") ?? {}) as JsonObject, WANTED);
   return withMember(
@@ -29,7 +29,7 @@ export function askedOf(side: Side, document: JsonObject): JsonObject {
   );
 }
 
-/** What messages of a source's table say of it. MySQL has databases where others have schemas. */
+/** The origin that messages from a source table carry. MySQL has databases instead of schemas. */
 export function originOf(source: Json, { schema, table = "" }: Name): Origin {
   const { quote, home = "" } = placeOf("sources", source);
   if (quote === "`") return { database: schema ?? home, schema: "", table };
@@ -37,7 +37,7 @@ export function originOf(source: Json, { schema, table = "" }: Name): Origin {
   return { database, schema: schema ?? home, table };
 }
 
-/** How names of tables are read in a connection. */
+/** The table naming rules for a connection. */
 export function placeOf(side: Side, document: Json): Place {
   const isMysql = scalar(member(document, "type")).startsWith("mysql");
   const database = scalar(member(member(document, "config"), "dbname"));

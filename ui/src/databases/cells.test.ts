@@ -8,7 +8,7 @@ test("a value is shown as what it is", () => {
   expect(cellOf("AA==", bytes)).toEqual({ is: "binary", bytes: 1 });
   expect(cellOf("", bytes)).toEqual({ is: "binary", bytes: 0 });
   expect(cellOf(null, bytes)).toEqual({ is: "null" });
-  // A text that says "null" is none.
+  // The string "null" is not null.
   expect(cellOf("null", { name: "t", kind: "text" })).toEqual({ is: "text", text: "null" });
   expect(cellOf(parseExact("9007199254740993"), undefined)).toEqual({ is: "text", text: "9007199254740993" });
   expect(cellOf(parseExact('["a", 1.50]'), undefined)).toEqual({ is: "text", text: '["a",1.50]' });

@@ -1,16 +1,16 @@
 import type { Column } from "../api/discovery";
 import { isObject, scalar, type Json } from "../format/exact";
 
-/** So much of a value stands in a row. */
+/** Maximum characters per cell. */
 const CHARS_MAX = 60;
 
-/** A value as a row shows it: its text, or what it is where it has none. */
+/** A cell's text, or a description of a value that has no text. */
 export type Cell =
   | { readonly is: "text"; readonly text: string }
   | { readonly is: "null" }
   | { readonly is: "binary"; readonly bytes: number };
 
-/** Makes a cell of a value. What is longer than a row has room for is cut, between characters. */
+/** Converts a value to a cell. Long values are truncated at a character boundary. */
 export function cellOf(value: Json | undefined, column: Column | undefined): Cell {
   if (value === undefined || value === null) return { is: "null" };
   if (column?.kind === "bytes" && !column.list && typeof value === "string") {
@@ -27,7 +27,7 @@ export function cellOf(value: Json | undefined, column: Column | undefined): Cel
   };
 }
 
-/** The columns of a sample: those that are known, then what else its rows have. */
+/** A sample's columns: the declared ones, then any others found in its rows. */
 export function headsOf(columns: readonly Column[], rows: readonly Json[]): string[] {
   const names = new Set(columns.map((column) => column.name));
   for (const row of rows) if (isObject(row)) for (const name of Object.keys(row)) names.add(name);

@@ -66,6 +66,6 @@ test("a message fills the places of its table's name", () => {
   const fail = () => ({ schema: undefined, table: undefined });
   expect(to("postgres_cdc", "{schema}.{table}")).toEqual({ schema: "public", table: "orders" });
   expect(to("postgres_cdc", "{database}_{table}")).toEqual({ schema: undefined, table: "shop_orders" });
-  // It has no schemas, and its rows go where the target looks first.
+  // MySQL has no schemas, so its rows go to the target's default schema.
   expect(to("mysql_cdc", "{schema}.{table}")).toEqual({ schema: undefined, table: "orders" });
 });

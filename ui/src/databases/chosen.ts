@@ -1,21 +1,21 @@
 import type { Dataset } from "../api/discovery";
 import { allOf, readName, spelled, type Quote } from "./names";
 
-/** How names are read where they stand. */
+/** Rules for parsing table names. */
 export interface Place {
   readonly quote: Quote;
-  /** The schema of tables without one, where that is known. */
+  /** The default schema, if known. */
   readonly home: string | undefined;
 }
 
-/** How a table came to be chosen: by a name of its own, or with all of its schema. */
+/** Whether a table is selected by name or through its schema. */
 export type By = "name" | "schema";
 
 type Table = Pick<Dataset, "schema" | "name">;
 
 const keyOf = (schema: string | undefined, table: string) => JSON.stringify([schema ?? null, table]);
 
-/** What a list of names means: made once for a list, and asked for each of thousands of tables. */
+/** A parsed table list. Built once, then queried for each of thousands of tables. */
 export class Chosen {
   private readonly names = new Set<string>();
   private readonly schemas = new Set<string>();
@@ -31,24 +31,24 @@ export class Chosen {
     }
   }
 
-  /** Whether a table is chosen, and how. */
+  /** Whether and how a table is selected. */
   by({ schema, name }: Table): By | undefined {
     if (this.names.has(keyOf(schema, name)) || this.names.has(keyOf(undefined, name))) return "name";
     return this.schemas.has(schema) ? "schema" : undefined;
   }
 
-  /** Whether all of a schema is. */
+  /** Whether a whole schema is selected. */
   all(schema: string): boolean {
     return this.schemas.has(schema);
   }
 
-  /** The list with a table put in, or taken out under every name that it has there. What else stands in it stays. */
+  /** Returns the list with a table added, or removed under all its names. Other entries are preserved. */
   toggled(table: Table): string[] {
     if (this.by(table) !== "name") return [...this.entries, spelled(table, this.place.quote)];
     return this.entries.filter((entry) => new Chosen([entry], this.place).by(table) !== "name");
   }
 
-  /** The list with all of a schema put in, in place of its tables one by one; or taken out. */
+  /** Returns the list with a whole schema added in place of its individual tables, or removed. */
   toggledAll(schema: string): string[] {
     const isOf = (entry: string) => {
       const name = readName(entry, this.place.quote);
@@ -60,7 +60,7 @@ export class Chosen {
   }
 }
 
-/** The tables that are there, found by what a configuration calls them. */
+/** Looks up existing tables by their configured names. */
 export class Catalog<T extends Table> {
   private readonly tables = new Map<string, T>();
   private readonly schemas = new Set<string>();
@@ -72,13 +72,13 @@ export class Catalog<T extends Table> {
     for (const table of tables) {
       this.schemas.add(table.schema);
       this.tables.set(keyOf(table.schema, table.name), table);
-      // Where nobody has said in which schema plain names stand, the first that has them will do.
+      // Without a default schema, an unqualified name resolves to the first match.
       const plain = keyOf(undefined, table.name);
       if (!this.tables.has(plain)) this.tables.set(plain, table);
     }
   }
 
-  /** The table that an entry names. */
+  /** The table that an entry refers to. */
   find(entry: string): T | undefined {
     const name = readName(entry, this.place.quote);
     return name?.table === undefined
@@ -86,7 +86,7 @@ export class Catalog<T extends Table> {
       : this.tables.get(keyOf(name.schema ?? this.place.home, name.table));
   }
 
-  /** Whether an entry names something that is there. */
+  /** Whether an entry refers to something that exists. */
   has(entry: string): boolean {
     const name = readName(entry, this.place.quote);
     const isSchema = name?.schema !== undefined && name.table === undefined;

@@ -2,7 +2,7 @@ import type { Column } from "../api/discovery";
 import { member, scalar, type Json } from "../format/exact";
 import type { Match } from "./match";
 
-/** A column that a sink writes, as its configuration has it. */
+/** A column entry in a sink's configuration. */
 export interface Entry {
   readonly source_field: string;
   readonly target_column: string;
@@ -10,7 +10,10 @@ export interface Entry {
   readonly data_type?: string;
 }
 
-/** The entry of a match. Its key is that of the target, else of the source; a column that is made gets the source's type. */
+/**
+ * Builds the entry for a match. The primary key comes from the target, or else the source. A new column gets
+ * the source's type.
+ */
 function entryOf(source: Column, to: string, target: readonly Column[]): Entry {
   const there = target.find((column) => column.name === to);
   const isKey = (there ?? source).key === true;
@@ -22,7 +25,7 @@ function entryOf(source: Column, to: string, target: readonly Column[]): Entry {
   };
 }
 
-/** What a configuration says for the matches. */
+/** Builds the configuration entries for the matches. */
 export const entriesOf = (matches: readonly Match[], target: readonly Column[]): Entry[] =>
   matches.flatMap((match) =>
     match.target === undefined ? [] : [entryOf(match.source, match.target, target)],
@@ -30,13 +33,13 @@ export const entriesOf = (matches: readonly Match[], target: readonly Column[]):
 
 const isOf = (entry: Json, column: string) => scalar(member(entry, "source_field")) === column;
 
-/** Where a column of the source goes, as the configuration says. */
+/** The configured target of a source column. */
 export function targetOf(entries: readonly Json[], column: string): string | undefined {
   const entry = entries.find((each) => isOf(each, column));
   return entry === undefined ? undefined : scalar(member(entry, "target_column"));
 }
 
-/** The configuration with a column that goes elsewhere, or is left out. All others stay as they are. */
+/** Returns the entries with one column remapped or skipped. The others are unchanged. */
 export function moved(
   entries: readonly Json[],
   source: Column,

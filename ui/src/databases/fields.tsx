@@ -7,12 +7,15 @@ import { MappingField } from "./MappingField";
 import { TableField } from "./TableField";
 import { TablesField } from "./TablesField";
 
-/** The fields of a database's connection for which its server can be asked. They go by the schema: a new kind has them too. */
+/**
+ * Form fields that support discovery. They are chosen from the schema, so new connectors get them
+ * automatically.
+ */
 export function databaseFields(
   side: Side,
   connector: Connector | undefined,
   document: JsonObject,
-  /** Where the configuration stands in the form. */
+  /** The JSON pointer of the configuration within the form. */
   pointer = "/config",
 ): Form["own"] {
   const { properties = {} } = (connector?.schema ?? {}) as Schema;

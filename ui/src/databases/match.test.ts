@@ -12,9 +12,9 @@ test("equal names are proposed, then the same name in another spelling", () => {
     ["customerId", "customer_id"],
     ["Order-Date", "order_date"],
     ["note", undefined],
-    // Two fit, and nobody knows which is meant.
+    // Two columns match, so the match is ambiguous.
     ["tag", undefined],
-    // What has its own column is not filled twice.
+    // A target column is never mapped twice.
     ["ID", undefined],
   ]);
 });
@@ -27,7 +27,7 @@ test("types that may not hold a value are told from those that do", () => {
     ["text", "integer", false],
     ["integer", "text", true],
     ["bytes", "text", false],
-    // As text in base64 it would stand there.
+    // It would be stored as base64 text.
     ["bytes", "bytes", false],
     ["instant", "date_time", true],
     ["text", "json", true],

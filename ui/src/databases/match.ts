@@ -1,12 +1,12 @@
 import type { Column } from "../api/discovery";
 
-/** Where a source's column goes; nowhere if it is left out. */
+/** A source column's target, or none if it is skipped. */
 export interface Match {
   readonly source: Column;
   readonly target: string | undefined;
 }
 
-/** A name without what spellings differ in: `customerId`, `customer_id` and `Customer-ID` are one. */
+/** Normalizes a name, so that `customerId`, `customer_id` and `Customer-ID` are equal. */
 export const bare = (name: string) =>
   name
     .normalize("NFKC")
@@ -14,8 +14,8 @@ export const bare = (name: string) =>
     .replaceAll(/[\s_.-]+/g, "");
 
 /**
- * Proposes where each column goes: the same name first, then the same name in another spelling. No target is filled twice,
- * and a spelling that fits several fits none.
+ * Suggests a target for each column: by exact name first, then by normalized name. No target is used twice,
+ * and ambiguous matches are skipped.
  */
 export function propose(source: readonly Column[], target: readonly Column[]): Match[] {
   const free = new Set(target.map((column) => column.name));
@@ -32,7 +32,9 @@ export function propose(source: readonly Column[], target: readonly Column[]): M
   return source.map((column) => ({ source: column, target: found.get(column.name) }));
 }
 
-/** Kinds that take every value of another kind. Text takes all but bytes, and each kind takes its own. */
+/**
+ * Lossless conversions between types. Text accepts everything except bytes, and every type accepts itself.
+ */
 const TAKES: Readonly<Record<string, readonly string[]>> = {
   integer: [],
   unsigned: [],
@@ -43,19 +45,19 @@ const TAKES: Readonly<Record<string, readonly string[]>> = {
   time_offset: ["time"],
 };
 
-/** Whether a column can hold whatever a row brings from another one. */
+/** Whether a target column can hold every value of a source column. */
 export function holds(source: Column, target: Column): boolean {
   if (source.kind === "bytes") return target.kind === "bytes" && !source.list && !target.list;
-  // What no kind is known of, the database reads from text by itself.
+  // For unknown types, the database parses the text itself.
   if (!target.list && ["text", "json", "other"].includes(target.kind)) return true;
   if ((source.list ?? false) !== (target.list ?? false)) return false;
   return source.kind === target.kind || (TAKES[target.kind]?.includes(source.kind) ?? false);
 }
 
-/** The same where fields go into columns one by one: bytes come as text in base64 then, and nobody says that they are some. */
+/** Like `holds`, for explicit column mappings, where bytes arrive as unmarked base64 text. */
 export const fits = (source: Column, target: Column) => source.kind !== "bytes" && holds(source, target);
 
-/** Columns that a row must have, and that nothing fills. One that has a default is among them: nobody tells. */
+/** Required columns that are not mapped. Includes columns with defaults, which discovery does not report. */
 export function unfilled(target: readonly Column[], filled: ReadonlySet<string>): string[] {
   const isRequired = (column: Column) => column.key === true || column.nullable !== true;
   return target.filter((column) => isRequired(column) && !filled.has(column.name)).map(({ name }) => name);

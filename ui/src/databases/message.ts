@@ -1,18 +1,18 @@
 import { createContext } from "react";
 import type { Column } from "../api/discovery";
 
-/** A message that comes to a sink, for those that ask which of its fields fills which column. */
+/** The sample message that reaches a sink, for column mapping. */
 export interface Coming {
-  /** Values as JSON, by their paths. */
+  /** JSON values by path. */
   readonly fields: ReadonlyMap<string, string>;
-  /** The place below the choice of a table, once it is drawn: what comes next is asked there. */
+  /** The element below the table picker, once mounted, where the column mapping is rendered. */
   readonly place: HTMLElement | null;
   readonly setPlace: (place: HTMLElement | null) => void;
 }
 
 export const ComingContext = createContext<Coming | undefined>(undefined);
 
-/** What texts are that databases have types for. */
+/** String formats that have their own database types. */
 const TEXTS = [
   ["date", /^"\d{4}-\d\d-\d\d"$/],
   ["instant", /^"\d{4}-\d\d-\d\d[T ]\d\d:\d\d(:\d\d(\.\d+)?)?(Z|[+-]\d\d:?\d\d)"$/],
@@ -20,7 +20,7 @@ const TEXTS = [
   ["uuid", /^"[\da-f]{8}(-[\da-f]{4}){3}-[\da-f]{12}"$/],
 ] as const;
 
-/** What kind of column a value would be of. */
+/** Infers a column type from a value. */
 function kindOf(json: string): string {
   if (json === "true" || json === "false") return "boolean";
   if (/^-?\d+$/.test(json)) return "integer";
@@ -28,6 +28,6 @@ function kindOf(json: string): string {
   return TEXTS.find(([, looks]) => looks.test(json))?.[0] ?? (/^[[{]/.test(json) ? "json" : "text");
 }
 
-/** The fields of a message as if they were columns. */
+/** Treats a message's fields as columns. */
 export const columnsOf = (fields: ReadonlyMap<string, string>): readonly Column[] =>
   [...fields].map(([name, json]) => ({ name, kind: kindOf(json) }));

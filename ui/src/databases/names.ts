@@ -1,16 +1,16 @@
-/** What a kind of database puts a name into that has signs of its own. */
+/** A database's identifier quote character. */
 export type Quote = '"' | "`";
 
-/** A table as a configuration names it; without a table it is all of the schema. */
+/** A table name from a configuration. Without a table, it means the whole schema. */
 export interface Name {
   readonly schema: string | undefined;
   readonly table: string | undefined;
 }
 
-/** What needs no quotes anywhere. */
+/** Identifiers that never need quoting. */
 const PLAIN = /^[^\s.,;("`{}*]+$/;
 
-/** Spells a table for a configuration. */
+/** Formats a table name for a configuration. */
 export function spelled({ schema, name }: { schema: string; name: string }, quote: Quote): string {
   const part = (text: string) =>
     PLAIN.test(text) ? text : `${quote}${text.replaceAll(quote, quote + quote)}${quote}`;
@@ -20,7 +20,7 @@ export function spelled({ schema, name }: { schema: string; name: string }, quot
 /** All tables of a schema. */
 export const allOf = (schema: string, quote: Quote) => `${spelled({ schema: "", name: schema }, quote)}.*`;
 
-/** Reads `table`, `schema.table` or `schema.*`; nothing where it is no name. */
+/** Parses `table`, `schema.table` or `schema.*`. Returns `undefined` if it is invalid. */
 export function readName(text: string, quote: Quote): Name | undefined {
   const part = quote === '"' ? /"((?:[^"]|"")+)"|([^."]+)/y : /`((?:[^`]|``)+)`|([^.`]+)/y;
   const parts: { readonly name: string; readonly isAll: boolean }[] = [];
@@ -42,18 +42,18 @@ export function readName(text: string, quote: Quote): Name | undefined {
   return { schema: first.name, table: second.isAll ? undefined : second.name };
 }
 
-/** A table as the node calls it when it is asked for its rows. */
+/** The table name to use in a sample request. */
 export const calledOf = ({ schema, table = "" }: Name, home: string | undefined) =>
   [schema ?? home, table].filter((part) => part !== undefined).join(".");
 
-/** What messages say of the table that they are from. */
+/** The database, schema and table that a message comes from. */
 export interface Origin {
   readonly database: string;
   readonly schema: string;
   readonly table: string;
 }
 
-/** The table that messages go to: they fill the places in its name. */
+/** Resolves the placeholders in a target table name. */
 export function filled({ schema, table }: Name, from: Origin): Name {
   const fill = (part: string | undefined) =>
     part

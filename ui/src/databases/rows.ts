@@ -1,15 +1,15 @@
 import type { Dataset } from "../api/discovery";
 
-/** A line of the list: a schema, or one of its tables. */
+/** A list row: a schema or a table. */
 export interface Row {
   readonly key: string;
   readonly schema: string;
-  /** How many tables the schema has, shown or not. */
+  /** The schema's total table count, ignoring the search. */
   readonly tables: number;
   readonly table?: Dataset;
 }
 
-/** Tables whose name has all words that were typed, below their schemas. Where there are no schemas, none is shown. */
+/** Tables that match every search word, grouped by schema if there are schemas. */
 export function foundRows(datasets: readonly Dataset[], search: string): Row[] {
   const words = search.toLowerCase().split(/\s+/).filter(Boolean);
   const schemas = new Map<string, Dataset[]>();

@@ -5,7 +5,7 @@ import { listDatasets } from "../api/discovery";
 import { parseExact, printExact, type JsonObject } from "../format/exact";
 import { askedOf, isFilled } from "./asked";
 
-/** The tables of a connection, once somebody asks for them: nobody's server hears of a form that is half filled. */
+/** Lists a connection's tables on request only, so that an incomplete form never contacts a server. */
 export function useListing(side: Side, document: JsonObject) {
   const now = printExact(askedOf(side, document));
   const [asked, setAsked] = useState<string>();
@@ -18,10 +18,10 @@ export function useListing(side: Side, document: JsonObject) {
   });
   return {
     query,
-    /** What the list is of. */
+    /** The configuration that the list was loaded with. */
     asked,
     isFilled: isFilled(document),
-    /** The connection has been changed since. */
+    /** The configuration has changed since then. */
     isStale: asked !== undefined && asked !== now,
     ask: () => {
       if (asked === now) void query.refetch();

@@ -5,10 +5,10 @@ import { placeOf } from "./layout";
 
 const SEEN_ONLY = ["x", "y"];
 
-/** Members are never changed, and most of them outlive a change of their document. */
+/** Cached, because entries are immutable and most survive a change to their document. */
 const written = new WeakMap<JsonObject, string>();
 
-/** What a member says, without where it stands in the picture. */
+/** Serializes an entry without its canvas position. */
 function said(value: JsonObject): string {
   const isTold = ([name]: [string, unknown]) => !SEEN_ONLY.includes(name);
   const found = written.get(value) ?? printExact(Object.fromEntries(Object.entries(value).filter(isTold)));
@@ -28,7 +28,7 @@ function compare(what: string, before: readonly JsonObject[], after: readonly Js
 
 const notesOf = ({ notes }: JsonObject) => (Array.isArray(notes) ? notes.filter(isObject) : []);
 
-/** Nodes that stand somewhere else in the picture. */
+/** Counts the nodes whose position changed. */
 function moved(before: Graph, after: Graph): number {
   const place = (node: GraphNode) => {
     const { x, y } = placeOf(node) ?? {};
@@ -38,7 +38,7 @@ function moved(before: Graph, after: Graph): number {
   return after.nodes.filter((node) => (places.get(node.id) ?? place(node)) !== place(node)).length;
 }
 
-/** What differs between two documents of a workflow, each in a few words. */
+/** Describes each difference between two workflow documents. */
 export function differences(before: JsonObject, after: JsonObject): string[] {
   const [old, now] = [graphOf(before), graphOf(after)];
   const rest = new Set([...Object.keys(before), ...Object.keys(after)]);

@@ -2,17 +2,17 @@ import { isObject, parseExact, type Json } from "../format/exact";
 import { pathOf, pointerOf } from "../format/path";
 import { stringify } from "lossless-json";
 
-/** A field of a message as a node got it and as it gave it on. */
+/** A message field before and after a step. */
 export interface Compared {
-  /** Its path, as conditions and mappings name it. */
+  /** The path, as used in conditions and mappings. */
   readonly path: string;
   readonly kind: "same" | "changed" | "added" | "lost";
-  /** As JSON; absent where it is not there. */
+  /** The JSON value, or `undefined` if the field is absent. */
   readonly was: string | undefined;
   readonly is: string | undefined;
 }
 
-/** Most fields that are compared; more are no help to anybody. */
+/** Maximum number of fields to compare. */
 const FIELDS_MAX = 500;
 
 function leaves(value: Json, names: readonly string[], into: Map<string, string>): void {
@@ -20,14 +20,14 @@ function leaves(value: Json, names: readonly string[], into: Map<string, string>
   const inner = Array.isArray(value) ? Object.entries(value) : isObject(value) ? Object.entries(value) : [];
   if (inner.length === 0) {
     const path = pathOf(names);
-    // Keys that hold dots can be called like a field within another: neither hides the other.
+    // A key that contains dots can collide with a nested path. Keep both.
     if (names.length > 0) into.set(into.has(path) ? pointerOf(names) : path, stringify(value) ?? "");
     return;
   }
   for (const [name, each] of inner) leaves(each, [...names, name], into);
 }
 
-/** The fields of a payload with their values as JSON; nothing where it is no JSON. */
+/** A payload's fields and JSON values; `undefined` if it is not JSON. */
 export function fieldsOf(payload: string): ReadonlyMap<string, string> | undefined {
   const found = new Map<string, string>();
   try {
@@ -38,7 +38,7 @@ export function fieldsOf(payload: string): ReadonlyMap<string, string> | undefin
   return found;
 }
 
-/** Compares two payloads field by field, in the order of the first; nothing where one is no JSON. */
+/** Compares two payloads by field, in the order of the first; `undefined` if either is not JSON. */
 export function compared(before: string, after: string): Compared[] | undefined {
   const [was, is] = [fieldsOf(before), fieldsOf(after)];
   if (!was || !is) return undefined;

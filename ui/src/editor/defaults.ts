@@ -10,10 +10,10 @@ const DERIVED: Readonly<Record<string, (workflow: string) => Record<string, stri
   sqlite: (workflow) => ({ path: `data/${workflow}.db` }),
 };
 
-/** With this key a database can be anywhere: nobody means the one that happens to be on the node's own machine. */
+/** A connector with this key can point anywhere, so it must not default to a database on localhost. */
 const ANYWHERE = "connection_string";
 
-/** A configuration that works as it is; nothing where somebody has to say more. */
+/** A working default configuration, or `undefined` if user input is required. */
 export function workingConfig({ type, schema }: Connector, workflow: string): JsonObject | undefined {
   const required = isObject(schema) && Array.isArray(schema["required"]) ? schema["required"] : [];
   if (isObject(schema) && member(schema["properties"], ANYWHERE) !== undefined) return undefined;
@@ -21,7 +21,10 @@ export function workingConfig({ type, schema }: Connector, workflow: string): Js
   return required.every((name) => typeof name === "string" && name in config) ? config : undefined;
 }
 
-/** The configuration with its derived settings for another workflow id; nothing if it has none, or the user has changed them. */
+/**
+ * The configuration with its derived settings updated for another workflow ID; `undefined` if it has none or
+ * the user changed them.
+ */
 export function renamedConfig(
   type: string,
   config: JsonObject,

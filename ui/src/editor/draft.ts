@@ -4,19 +4,16 @@ import type { JsonObject } from "../format/exact";
 import { graphOf, type Graph } from "./graph";
 import { placed } from "./layout";
 
-/** What somebody is making of a workflow. */
+/** The editable state of a workflow. */
 export interface Draft {
   readonly document: JsonObject;
-  /**
-   * Changes the document. Changes of one `step` that follow each other, such as the letters of a word, are undone
-   * together.
-   */
+  /** Edits the document. Consecutive edits with the same `step`, such as keystrokes, are undone together. */
   readonly edit: (change: (document: JsonObject) => JsonObject, step?: string) => void;
-  /** Takes over how the same is written elsewhere; that is nothing to be undone. */
+  /** Replaces the document with an equivalent one, without adding an undo step. */
   readonly settle: (document: JsonObject) => void;
 }
 
-/** The document with another graph; its members keep their order. */
+/** Returns the document with a new graph, preserving key order. */
 export function withGraph(document: JsonObject, graph: Graph): JsonObject {
   return { ...document, nodes: [...graph.nodes], edges: [...graph.edges] };
 }
@@ -24,8 +21,8 @@ export function withGraph(document: JsonObject, graph: Graph): JsonObject {
 const pictures = new WeakMap<JsonObject, Graph>();
 
 /**
- * The graph of a document with a place for each node. The same document gives the same graph: a step back lays nothing out again,
- * and draws only what is different.
+ * A document's graph with every node positioned. Cached per document, so that undo skips layout and
+ * re-renders only what changed.
  */
 export function pictureOf(document: JsonObject): Graph {
   const graph = pictures.get(document) ?? placed(graphOf(document));
@@ -33,11 +30,11 @@ export function pictureOf(document: JsonObject): Graph {
   return graph;
 }
 
-/** A change of the graph as one of the document. Before and after it each node has its place. */
+/** Turns a graph edit into a document edit. Every node has a position before and after. */
 export const onGraph = (change: (graph: Graph) => Graph) => (document: JsonObject) =>
   withGraph(document, placed(change(pictureOf(document))));
 
-/** Makes a draft of a document. What is done can be undone. */
+/** Creates a draft store with undo history. */
 export function draftOf(document: JsonObject) {
   let last: string | undefined;
   const store = createStore<Draft>()(
@@ -46,7 +43,7 @@ export function draftOf(document: JsonObject) {
         document,
         edit: (change, step) => {
           const { pause, resume, futureStates } = store.temporal.getState();
-          // What was undone is a new beginning.
+          // An undo ends the current group of edits.
           const goesOn = step !== undefined && step === last && futureStates.length === 0;
           last = step;
           if (goesOn) pause();

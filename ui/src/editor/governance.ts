@@ -3,19 +3,19 @@ import { member, scalar, type JsonObject } from "../format/exact";
 
 const REGISTRY = "registry:";
 
-/** What a workflow says of its schema. */
+/** A workflow's schema settings. */
 export interface Governance {
-  /** `json`, `avro`, `protobuf`, `registry` where it is kept elsewhere, or nothing. */
+  /** `json`, `avro`, `protobuf`, `registry` for a registered schema, or empty. */
   readonly type: string;
-  /** The text of the schema, or the name of a registered one. */
+  /** The schema text, or the name of a registered schema. */
   readonly schema: string;
-  /** The version of a registered one; nothing is the latest. */
+  /** The registered schema's version. Empty means the latest. */
   readonly version: string;
   readonly message: string;
   readonly drift: string;
 }
 
-/** Reads what a workflow's document says of its schema. */
+/** Reads the schema settings from a workflow document. */
 export function governanceOf(document: JsonObject): Governance {
   const [schema, type, message, drift] = ["schema", "schema_type", "schema_message", "schema_drift"].map(
     (name) => scalar(member(document, name)),
@@ -25,7 +25,7 @@ export function governanceOf(document: JsonObject): Governance {
   return { type: "registry", schema: name, version, message, drift };
 }
 
-/** The document with another schema. */
+/** Returns the document with new schema settings. */
 export function withGovernance(document: JsonObject, next: Governance): JsonObject {
   const { type, schema, version, message, drift } = next;
   const isNamed = type === "registry";

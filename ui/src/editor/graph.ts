@@ -2,7 +2,7 @@ import { isObject, member, scalar, type Json, type JsonObject } from "../format/
 import { freeId } from "../format/id";
 import { canvasText } from "../text/canvas";
 
-/** A node as the workflow's document has it. Members that the editor does not know are kept. */
+/** A node in the workflow document. Unknown fields are preserved. */
 export interface GraphNode extends JsonObject {
   readonly id: string;
   readonly type: string;
@@ -22,7 +22,7 @@ export interface Graph {
   readonly edges: readonly GraphEdge[];
 }
 
-/** A node that has no id yet; it wants this one. */
+/** A node to be added, with its preferred ID. */
 export type NewNode = JsonObject & { readonly type: string; readonly id?: string };
 
 const list = (value: Json | undefined) => (Array.isArray(value) ? value : []);
@@ -31,17 +31,17 @@ const hasTexts = (value: Json, ...names: string[]): value is JsonObject =>
 const isNode = (value: Json): value is GraphNode => hasTexts(value, "id", "type");
 const isEdge = (value: Json): value is GraphEdge => hasTexts(value, "id", "source_id", "target_id");
 
-/** What an edge is called that has no id of its own; the node counts it under this name too. */
+/** The default ID of an edge. The server uses the same ID for its counters. */
 const nameOf = (from: string, branch: string | undefined, to: string) =>
   branch === undefined ? `${from}-${to}` : `${from}-${branch}-${to}`;
 
-/** An edge may have no id in the document; here each has one. */
+/** Gives an edge its default ID if the document has none. */
 export function named(edge: Json): Json {
   if (!isObject(edge) || edge["id"]) return edge;
   return { ...edge, id: nameOf(scalar(edge["source_id"]), branchOf(edge), scalar(edge["target_id"])) };
 }
 
-/** The graph of a workflow's document. */
+/** Extracts the graph from a workflow document. */
 export function graphOf(document: JsonObject): Graph {
   return {
     nodes: list(document["nodes"]).filter(isNode),
@@ -49,17 +49,17 @@ export function graphOf(document: JsonObject): Graph {
   };
 }
 
-/** What in the document's graph is no node and no edge: it has no place in a picture. */
+/** Entries that are not valid nodes or edges and cannot be rendered. */
 export function strays(document: JsonObject): string[] {
   const below = (name: "nodes" | "edges", fits: (value: Json) => boolean) =>
     list(document[name]).flatMap((value, at) => (fits(value) ? [] : [`/${name}/${at}`]));
   return [...below("nodes", isNode), ...below("edges", (value) => isEdge(named(value)))];
 }
 
-/** The branch of messages on which a node has failed. */
+/** The error output's branch name. */
 const FAILED = "error";
 
-/** Ways out that messages take only where an edge leads on from them. */
+/** Optional outputs, which messages take only if they are connected. */
 const RARE: Readonly<Record<string, readonly string[]>> = {
   aggregate: ["late"],
   approve: [],
@@ -73,10 +73,10 @@ const RARE: Readonly<Record<string, readonly string[]>> = {
   wait: [],
 };
 
-/** The ways out of a node that few messages take, by their labels. */
+/** The labels of a node's optional outputs. */
 export const rareWays = ({ type }: GraphNode): readonly string[] => RARE[type] ?? [FAILED];
 
-/** Nodes that remember something of earlier messages: each counts as a sink by its own id. */
+/** Stateful operators. The engine treats each as a sink with the node's ID. */
 const REMEMBERING: ReadonlySet<string> = new Set([
   "aggregate",
   "collect",
@@ -86,24 +86,24 @@ const REMEMBERING: ReadonlySet<string> = new Set([
   "wait",
 ]);
 
-/** Whether nodes of a type remember something. */
+/** Whether a node type is a stateful operator. */
 export const remembers = (type: string): boolean => REMEMBERING.has(type);
 
-/** The sink that a node is to the engine, by its id in a status. */
+/** The ID under which a node appears among the sinks of a status. */
 export function sinkIdOf({ id, type, ref_id }: GraphNode): string | undefined {
   if (type === "sink") return ref_id;
   return REMEMBERING.has(type) ? id : undefined;
 }
 
-/** The labels that people have given the ways out of a switch or router. */
+/** The user-defined output labels of a switch or router. */
 const labels = (cases: Json | undefined) =>
   list(cases)
     .map((each) => scalar(member(each, "label")))
     .filter((label) => label !== "");
 
 /**
- * Branches of a node by their label: a sink has none, most nodes one without a name. Those that few messages take are among them once
- * an edge does.
+ * A node's branch labels. A sink has none, and most nodes have a single unnamed one. Optional outputs are
+ * included once they are connected.
  */
 export function branches(
   node: GraphNode,
@@ -125,7 +125,7 @@ export function branches(
   }
 }
 
-/** The branch that an edge leaves by: its label, else the place in the drawing that it begins at, if that names one. */
+/** An edge's branch: its label, or else its source handle if that names a branch. */
 export function branchOf(edge: JsonObject): string | undefined {
   const label = scalar(edge["label"]) || scalar(member(edge["config"], "label"));
   if (label !== "") return label;
@@ -133,21 +133,21 @@ export function branchOf(edge: JsonObject): string | undefined {
   return handle === "true" || handle === "false" ? handle : undefined;
 }
 
-/** The branches of a node that nothing follows yet. */
+/** A node's unconnected branches. */
 export function openBranches(graph: Graph, id: string): readonly (string | undefined)[] {
   const node = graph.nodes.find((each) => each.id === id);
   const taken = graph.edges.filter((edge) => edge.source_id === id).map(branchOf);
   return node ? branches(node).filter((branch) => !taken.includes(branch)) : [];
 }
 
-/** A wire that somebody is about to draw. */
+/** A proposed edge. */
 export interface Wire {
   readonly from: string;
   readonly to: string;
   readonly branch?: string | undefined;
 }
 
-/** Says why a wire is not possible; nothing where it is. */
+/** Why an edge is invalid, or `undefined` if it is valid. */
 export function refusal(graph: Graph, { from, to, branch }: Wire): string | undefined {
   const source = graph.nodes.find((node) => node.id === from);
   const target = graph.nodes.find((node) => node.id === to);
@@ -163,7 +163,7 @@ export function refusal(graph: Graph, { from, to, branch }: Wire): string | unde
   return undefined;
 }
 
-/** Why a wire that begins at a node cannot lead to others, by their ids; those that it can lead to are not among them. */
+/** The invalid targets for an edge from a node, with reasons, by ID. */
 export function refusals(graph: Graph, wire: Omit<Wire, "to">): ReadonlyMap<string, string> {
   return new Map(
     graph.nodes.flatMap(({ id }) => {
@@ -173,7 +173,7 @@ export function refusals(graph: Graph, wire: Omit<Wire, "to">): ReadonlyMap<stri
   );
 }
 
-/** All nodes that come behind one, over any number of edges. */
+/** All nodes downstream of a node. */
 export function behind(graph: Graph, id: string): ReadonlySet<string> {
   const next = new Map<string, string[]>();
   for (const edge of graph.edges) {
@@ -193,10 +193,10 @@ export function behind(graph: Graph, id: string): ReadonlySet<string> {
   return found;
 }
 
-/** The settings in which a node names those that lead to it. */
+/** The settings in which a `join` names its inputs. */
 const SIDES = ["left", "right"] as const;
 
-/** Names a node under the first side of a `join` that is free: so it says which of its ways is which. */
+/** Assigns an upstream node to the first free side of a `join`. */
 function namedAt(node: GraphNode, from: string): GraphNode {
   const config = isObject(node.config) ? node.config : {};
   const free = SIDES.find((side) => scalar(config[side]) === "");
@@ -205,7 +205,7 @@ function namedAt(node: GraphNode, from: string): GraphNode {
   return { ...node, config: { ...config, [free]: from } };
 }
 
-/** Gives the nodes that a `join` names other ids. */
+/** Updates the node IDs that a `join` references. */
 function renamedAt(node: GraphNode, ids: ReadonlyMap<string, string>): GraphNode {
   const config = node.config;
   if (node.type !== "join" || !isObject(config)) return node;
@@ -216,7 +216,7 @@ function renamedAt(node: GraphNode, ids: ReadonlyMap<string, string>): GraphNode
   return { ...node, config: { ...config, ...Object.fromEntries(sides) } };
 }
 
-/** Forgets the sides of a `join` to which nothing leads any more. */
+/** Clears the sides of a `join` that are no longer connected. */
 function unnamedAt(node: GraphNode, cut: readonly string[], left: readonly string[]): GraphNode {
   const config = node.config;
   if (node.type !== "join" || !isObject(config) || cut.length === 0) return node;
@@ -242,7 +242,7 @@ export function connect(graph: Graph, { from, to, branch }: Wire): Graph {
   return { ...wired, edges: [...graph.edges, edge] };
 }
 
-/** Adds a node, behind another one where that is asked for; returns its id too. */
+/** Adds a node, optionally after another one. Also returns its ID. */
 export function add(graph: Graph, node: NewNode, after?: Omit<Wire, "to">): { graph: Graph; id: string } {
   const id = freeId(
     graph.nodes.map((each) => each.id),
@@ -252,7 +252,7 @@ export function add(graph: Graph, node: NewNode, after?: Omit<Wire, "to">): { gr
   return { graph: after ? connect(grown, { ...after, to: id }) : grown, id };
 }
 
-/** Puts a node on an edge; what came behind the edge comes behind the node's first branch. */
+/** Inserts a node on an edge, connecting the edge's target to the node's first branch. */
 export function insert(graph: Graph, edgeId: string, node: NewNode): { graph: Graph; id: string } {
   const edge = graph.edges.find((each) => each.id === edgeId);
   if (!edge) return add(graph, node);
@@ -262,7 +262,7 @@ export function insert(graph: Graph, edgeId: string, node: NewNode): { graph: Gr
   return { ...grown, graph: connect(grown.graph, { from: grown.id, to: edge.target_id, branch }) };
 }
 
-/** Takes nodes and edges out, and every edge that would hang in the air. */
+/** Removes nodes and edges, including edges that would be left dangling. */
 export function remove(graph: Graph, nodes: ReadonlySet<string>, edges: ReadonlySet<string>): Graph {
   const stays = (edge: GraphEdge) =>
     !edges.has(edge.id) && !nodes.has(edge.source_id) && !nodes.has(edge.target_id);
@@ -279,12 +279,12 @@ export function remove(graph: Graph, nodes: ReadonlySet<string>, edges: Readonly
 const froms = (edges: readonly GraphEdge[], to: string) =>
   edges.filter((edge) => edge.target_id === to).map((edge) => edge.source_id);
 
-/** Changes one node. */
+/** Updates one node. */
 export function change(graph: Graph, id: string, to: (node: GraphNode) => GraphNode): Graph {
   return { ...graph, nodes: graph.nodes.map((node) => (node.id === id ? to(node) : node)) };
 }
 
-/** Gives a node another id, and its edges with it. */
+/** Renames a node and updates its edges. */
 export function rename(graph: Graph, id: string, to: string): Graph {
   return {
     nodes: graph.nodes.map((node) =>
@@ -298,7 +298,7 @@ export function rename(graph: Graph, id: string, to: string): Graph {
   };
 }
 
-/** A part of a graph, as it is copied: nodes, and the edges between them. */
+/** The subgraph to copy: the given nodes and the edges between them. */
 export function part(graph: Graph, ids: ReadonlySet<string>): Graph {
   return {
     nodes: graph.nodes.filter((node) => ids.has(node.id)),
@@ -306,7 +306,7 @@ export function part(graph: Graph, ids: ReadonlySet<string>): Graph {
   };
 }
 
-/** Adds a copied part under ids of its own; returns the graph and the new ids. */
+/** Pastes a subgraph under new IDs. Returns the graph and those IDs. */
 export function paste(graph: Graph, copied: Graph): { graph: Graph; ids: ReadonlySet<string> } {
   const renamed = new Map<string, string>();
   let grown = graph;

@@ -5,33 +5,33 @@ import { behind, type Graph } from "./graph";
 
 type Connector = Schemas["Connector"];
 
-/** What is promised of messages on an edge. */
+/** The delivery guarantee on an edge. */
 export interface Guarantee {
-  /** In two or three words, for the edge. */
+  /** A short label for the edge. */
   readonly short: string;
-  /** In a sentence. */
+  /** A one-sentence explanation. */
   readonly long: string;
-  /** Why it is refused: the workflow requires more than this, or messages go nowhere. */
+  /** Why the edge is invalid: the workflow requires a stronger guarantee, or the edge reaches no sink. */
   readonly refused?: string;
 }
 
-/** What a guarantee follows from. */
+/** The input for computing guarantees. */
 export interface Promised {
   readonly graph: Graph;
   readonly acknowledge: string | undefined;
   readonly buffer: string | undefined;
   readonly require?: Required | undefined;
-  /** The connector of a source or sink node, if its kind is known. */
+  /** The connector of a source or sink node, if known. */
   readonly connectorOf: (nodeId: string) => Connector | undefined;
 }
 
-/** The least that the sinks must give. */
+/** The minimum guarantee that sinks must provide. */
 export interface Required {
   readonly confirms?: string | undefined;
   readonly repeats?: string | undefined;
 }
 
-/** From the least to the most. */
+/** Ordered from weakest to strongest. */
 export const REPEATS = ["at_least_once", "idempotent", "transactional"] as const;
 export const CONFIRMS = ["accepted", "durable"] as const;
 
@@ -39,7 +39,7 @@ function promise(connector: Connector | undefined, name: string): unknown {
   return isObject(connector?.promises) ? connector.promises[name] : undefined;
 }
 
-/** The level that holds where the document names none. */
+/** The effective acknowledgment level, applying the default if the document sets none. */
 export function level({ graph, acknowledge, buffer, connectorOf }: Promised): string {
   if (acknowledge !== undefined) return acknowledge;
   const source = graph.nodes.find((node) => node.type === "source");
@@ -48,15 +48,15 @@ export function level({ graph, acknowledge, buffer, connectorOf }: Promised): st
   return buffer === "nats" || buffer === "kafka" ? "replicated" : "durable";
 }
 
-/** The lowest of several promises; nothing where one of them is not known. */
+/** The weakest of several guarantees; `undefined` if any is unknown. */
 function least<T extends string>(order: readonly T[], given: readonly unknown[]): T | undefined {
   const ranks = given.map((each) => order.findIndex((known) => known === each));
   return ranks.includes(-1) ? undefined : order[Math.min(...ranks)];
 }
 
 /**
- * Says what holds on every edge: on the way to the log, what the source is told; behind it, what the sinks may see. An edge
- * promises what the weakest sink behind it does.
+ * Computes each edge's guarantee: the acknowledgment level before the log, and the duplicate handling after
+ * it. An edge is as strong as its weakest downstream sink.
  */
 export function guarantees(promised: Promised): ReadonlyMap<string, Guarantee> {
   const { graph } = promised;
@@ -78,7 +78,7 @@ export function guarantees(promised: Promised): ReadonlyMap<string, Guarantee> {
   );
 }
 
-/** The sinks that a message can come to, by the node that it is at. */
+/** The sinks reachable from each node. */
 function sinksBehind({ nodes, edges }: Graph): ReadonlyMap<string, readonly string[]> {
   const back = edges.map((edge) => ({ ...edge, source_id: edge.target_id, target_id: edge.source_id }));
   const found = new Map<string, string[]>();
@@ -92,7 +92,7 @@ function sinksBehind({ nodes, edges }: Graph): ReadonlyMap<string, readonly stri
   return found;
 }
 
-/** What all of these sinks give. */
+/** The guarantee that all of these sinks provide. */
 function given({ connectorOf, require }: Promised, sinks: readonly string[]): Guarantee {
   if (sinks.length === 0) return text.nowhere;
   const repeats = least(
@@ -108,7 +108,7 @@ function given({ connectorOf, require }: Promised, sinks: readonly string[]): Gu
   return weak.length > 0 ? { ...said, refused: weak.join("; ") } : said;
 }
 
-/** What a sink of this kind does not give although the workflow requires it. */
+/** The required guarantee that a connector fails to provide. */
 function lacking(connector: Connector | undefined, required: Required | undefined): string | undefined {
   const short = (order: readonly string[], name: "repeats" | "confirms") => {
     const [wanted, given] = [required?.[name], promise(connector, name)];

@@ -6,18 +6,18 @@ import { DESCRIBED } from "./settings";
 
 export type Group = "source" | "transformation" | "sink" | "saved";
 
-/** Something that can be put into a graph. */
+/** An item that can be added to a graph. */
 export interface Kind {
   readonly key: string;
   readonly group: Group;
   readonly title: string;
-  /** What it does, in a sentence. */
+  /** A one-sentence description. */
   readonly sentence: string;
-  /** Whose icon it has. */
+  /** The type whose icon is shown. */
   readonly icon: string;
-  /** The node that comes of it. */
+  /** The node to add. */
   readonly node: NewNode;
-  /** The kind of source or sink that has to be made for it. */
+  /** The connector of the source or sink to create for it. */
   readonly connector?: Connector;
 }
 
@@ -29,7 +29,7 @@ const TRANSFORMATIONS = (["mapping", "filter", "condition"] as const).map((type)
   node: { type },
 }));
 
-/** Nodes that the engine describes by itself. */
+/** Step types described by the engine. */
 const OTHERS = DESCRIBED.map(({ type, title, summary }): Kind => ({
   key: type,
   group: "transformation",
@@ -52,7 +52,7 @@ function ofConnector(connector: Connector): Kind {
   };
 }
 
-/** A source or sink that is there already. */
+/** An existing source or sink. */
 export function ofConnection(direction: "source" | "sink", connection: Connection): Kind {
   const { id, type } = connection;
   const { title, more } = namesOf(documentOf(connection));
@@ -66,10 +66,10 @@ export function ofConnection(direction: "source" | "sink", connection: Connectio
   };
 }
 
-/** What most people look for, before all others. */
+/** The most common choices, listed first. */
 const USUAL = ["webhook"];
 
-/** Everything that can be put into a graph, in the order that messages take. */
+/** Everything that can be added to a graph, in data flow order. */
 export function kindsOf(connectors: readonly Connector[]): readonly Kind[] {
   const rank = ({ type }: Connector) => (USUAL.includes(type) ? 0 : 1);
   const all = connectors.toSorted((a, b) => rank(a) - rank(b)).map(ofConnector);
@@ -81,7 +81,9 @@ export function kindsOf(connectors: readonly Connector[]): readonly Kind[] {
   ];
 }
 
-/** What fits at a place: behind a node everything but a source, on an edge only what lets messages on. */
+/**
+ * The items valid at a position: anything but a source after a node, and only pass-through steps on an edge.
+ */
 export function fits(kinds: readonly Kind[], spot: "after" | "between" | "first"): readonly Kind[] {
   return kinds.filter(({ node }) => {
     if (spot === "first") return node.type === "source";
@@ -89,7 +91,7 @@ export function fits(kinds: readonly Kind[], spot: "after" | "between" | "first"
   });
 }
 
-/** Those that hold all words, best first: what begins with them comes before what only says them. */
+/** The items that match every word, with title prefix matches first. */
 export function found(kinds: readonly Kind[], typed: string): readonly Kind[] {
   const words = typed.toLowerCase().split(/\s+/).filter(Boolean);
   const said = ({ title, sentence, key }: Kind) => `${title} ${key} ${sentence}`.toLowerCase();

@@ -1,15 +1,15 @@
 import dagre from "@dagrejs/dagre";
 import { behind, branches, branchOf, type Graph, type GraphNode } from "./graph";
 
-/** What a node takes on the canvas, in pixels. */
+/** Node size in pixels. */
 export const NODE_WIDTH = 216;
 export const NODE_HEIGHT = 64;
 
-/** Room between nodes: for what an edge says, and for a line of figures below a node. */
+/** Spacing between nodes, leaving room for edge labels and a line of metrics. */
 const BESIDE = 136;
 const BELOW = 40;
 
-/** Pictures are kept in whole steps of so many pixels, so that nodes stand in rows. */
+/** Positions snap to this grid, in pixels, so that nodes line up. */
 const GRID = 8;
 
 export interface Place {
@@ -17,7 +17,7 @@ export interface Place {
   readonly y: number;
 }
 
-/** Where a node stands; nothing where nobody has said so. */
+/** A node's position, if it has one. */
 export function placeOf(node: GraphNode): Place | undefined {
   const [x, y] = [node["x"], node["y"]];
   if (x == null || y == null) return undefined;
@@ -38,7 +38,7 @@ export function move(graph: Graph, places: ReadonlyMap<string, Place>): Graph {
   };
 }
 
-/** What the first branch of a node leads to stands above what the next one does, so that their wires do not cross. */
+/** Orders the targets of a node's branches from top to bottom, so that their edges do not cross. */
 function branchesInOrder(graph: Graph): { left: string; right: string }[] {
   return graph.nodes.flatMap((node) => {
     const all = branches(node);
@@ -70,7 +70,7 @@ export function laidOut(graph: Graph): Graph {
   return move(graph, places);
 }
 
-/** The first place below the wanted one where no node stands. */
+/** The first free position at or below the preferred one. */
 function freePlace(wanted: Place, taken: readonly Place[]): Place {
   const touches = (one: Place, other: Place) =>
     Math.abs(one.x - other.x) < NODE_WIDTH && Math.abs(one.y - other.y) < NODE_HEIGHT + GRID;
@@ -82,8 +82,8 @@ function freePlace(wanted: Place, taken: readonly Place[]): Place {
 }
 
 /**
- * The graph with a place for every node. Where nobody has placed any, it is laid out; a node that has none among others
- * that have comes to stand behind the one that leads to it.
+ * Gives every node a position. A graph without positions is laid out. Otherwise, an unpositioned node is
+ * placed after its upstream node.
  */
 export function placed(graph: Graph): Graph {
   const known = new Map<string, Place>();
@@ -93,7 +93,7 @@ export function placed(graph: Graph): Graph {
   }
   const all = known.size === graph.nodes.length;
   const distinct = new Set([...known.values()].map(({ x, y }) => `${x}/${y}`)).size;
-  // Documents that were written by hand, or by machines, have all nodes nowhere or at 0/0.
+  // Handwritten and generated documents have no positions, or have every node at (0, 0).
   if (graph.nodes.length > 1 && (distinct === 0 || (all && distinct === 1))) return laidOut(graph);
   if (all) return graph;
   const missing = new Map<string, Place>();
@@ -108,7 +108,7 @@ export function placed(graph: Graph): Graph {
   return move(graph, missing);
 }
 
-/** Places a node that was put on an edge behind the one before it, and moves what comes next out of its way. */
+/** Positions a node inserted on an edge, and shifts downstream nodes out of its way. */
 export function inserted(graph: Graph, id: string): Graph {
   const places = new Map(graph.nodes.map((node) => [node.id, placeOf(node)]));
   const at = (ends: readonly string[]) => ends.flatMap((end) => places.get(end) ?? []);
@@ -125,7 +125,7 @@ export function inserted(graph: Graph, id: string): Graph {
   return move(graph, moved);
 }
 
-/** Moves a part to where no node of a graph stands: below all of them. */
+/** Moves a subgraph below all nodes of a graph. */
 export function apart(part: Graph, graph: Graph): Graph {
   const heights = ({ nodes }: Graph) => nodes.map((node) => placeOf(node)?.y ?? 0);
   const own = placed(part);

@@ -1,12 +1,12 @@
 import { isObject, printExact, scalar, type Json, type JsonObject } from "../format/exact";
 import { graphOf, named } from "./graph";
 
-/** Both have changed the same: where, from the document down. */
+/** The path of a value that both sides changed. */
 export type Clash = readonly string[];
 
 export interface Merged {
   readonly document: JsonObject;
-  /** Where what the first of both says holds. */
+  /** Conflicting paths, where the first side's value wins. */
   readonly clashes: readonly Clash[];
 }
 
@@ -15,10 +15,10 @@ type Given = Json | undefined;
 const same = (one: Given, other: Given) =>
   one === other || (one !== undefined && other !== undefined && printExact(one) === printExact(other));
 
-/** Where a node stands in the picture: nobody has to decide on that. */
+/** Canvas positions never count as conflicts. */
 const PLACE = ["x", "y"];
 
-/** The elements of a list by their ids; nothing where one has none, or the same as another. */
+/** Indexes an array by ID; `undefined` if an ID is missing or duplicated. */
 function byId(value: Given): JsonObject | undefined {
   if (!Array.isArray(value)) return undefined;
   const found = value.map((each) => [isObject(each) ? scalar(each["id"]) : "", each] as const);
@@ -47,11 +47,11 @@ function merge(base: Given, mine: Given, theirs: Given, at: Clash, clashes: Clas
   return mine;
 }
 
-/** Edges without an id get the one that they go by. */
+/** Gives edges without an ID their default ID. */
 const withIds = (document: JsonObject): JsonObject =>
   Array.isArray(document["edges"]) ? { ...document, edges: document["edges"].map(named) } : document;
 
-/** A node that one has removed and the other has led an edge to stays. */
+/** Restores a node that one side removed and the other connected. */
 function mended(document: JsonObject, sides: readonly JsonObject[], clashes: Clash[]): JsonObject {
   const { nodes, edges } = graphOf(document);
   const known = new Set(nodes.map(({ id }) => id));
@@ -66,10 +66,7 @@ function mended(document: JsonObject, sides: readonly JsonObject[], clashes: Cla
   return { ...document, nodes: [...nodes, ...back] };
 }
 
-/**
- * Puts together what two people have made of one document: each change of either is in it. Where both have changed the same, `mine`
- * holds, and the place is named.
- */
+/** Three-way merge of a document. On conflict `mine` wins, and the path is reported. */
 export function merged(base: JsonObject, mine: JsonObject, theirs: JsonObject): Merged {
   const clashes: Clash[] = [];
   const document = members(withIds(base), withIds(mine), withIds(theirs), [], clashes);

@@ -1,13 +1,13 @@
 import { isObject, member, scalar, type Json } from "../format/exact";
 
-/** Colours of a note. Its text keeps the page's own colour upon them, in light and in dark. */
+/** Note colors. The text keeps the page's color in both themes. */
 export const COLOURS = ["yellow", "blue", "green", "pink", "gray"] as const;
 export type Colour = (typeof COLOURS)[number];
 
-/** How wide a note is until somebody says so, and between which widths it can be drawn, in pixels. */
+/** A note's default, minimum and maximum width, in pixels. */
 export const [USUAL, NARROW, WIDE] = [220, 140, 640];
 
-/** A remark that somebody has put beside the graph: plain text, for people alone. */
+/** A plain-text sticky note. It has no effect on execution. */
 export interface Note {
   readonly id: string;
   readonly text: string;
@@ -22,7 +22,7 @@ const number = (value: Json | undefined, usual: number) => {
   return Number.isFinite(found) ? found : usual;
 };
 
-/** Reads a note of a document, which people may have typed; nothing where it has no id. */
+/** Parses a possibly handwritten note; `undefined` if it has no ID. */
 export function noteIn(value: Json): Note | undefined {
   if (!isObject(value) || typeof value["id"] !== "string" || value["id"] === "") return undefined;
   const colour = COLOURS.find((each) => each === value["colour"]) ?? "yellow";
@@ -36,13 +36,13 @@ export function noteIn(value: Json): Note | undefined {
   };
 }
 
-/** The notes of a document, by its member `notes`; of several with one id the first. */
+/** Parses a document's `notes` field. For duplicate IDs, the first wins. */
 export function notesIn(value: Json | undefined): readonly Note[] {
   const all = Array.isArray(value) ? value.flatMap((each) => noteIn(each) ?? []) : [];
   return all.filter((note, at) => all.findIndex(({ id }) => id === note.id) === at);
 }
 
-/** How a note looks. */
+/** A note's style. */
 export const paper = (colour: Colour) => ({
   background: `var(--mantine-color-${colour}-light)`,
   border: `1px solid var(--mantine-color-${colour}-outline)`,

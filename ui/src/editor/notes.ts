@@ -6,18 +6,18 @@ import { noteIn, type Note } from "./note";
 
 const list = (document: JsonObject) => (Array.isArray(document["notes"]) ? document["notes"] : []);
 
-/** The document with other notes; one without any has no such member. */
+/** Returns the document with new notes, omitting the field if there are none. */
 function withNotes(document: JsonObject, notes: readonly Json[]): JsonObject {
   return notes.length === 0 ? without(document, ["notes"]) : { ...document, notes: [...notes] };
 }
 
-/** A note as the document has it, over what it said before. */
+/** Serializes a note on top of its previous fields. */
 function written(before: JsonObject, { id, text, x, y, width, colour }: Note): JsonObject {
   const position = { x: Math.round(x), y: Math.round(y) };
   return { ...before, id, text, position, width: Math.round(width), colour };
 }
 
-/** Adds notes under ids of their own; returns those too. */
+/** Adds notes under new IDs, and returns those IDs too. */
 export function addNotes(
   document: JsonObject,
   notes: readonly Omit<Note, "id">[],
@@ -36,7 +36,7 @@ export function addNotes(
   };
 }
 
-/** Where a note covers nothing: at the left, below all nodes and notes. */
+/** A free position for a note: on the left, below all nodes and notes. */
 export function belowAll(document: JsonObject): Place {
   const taken = [
     ...pictureOf(document).nodes.flatMap((node) => placeOf(node) ?? []),
@@ -47,7 +47,7 @@ export function belowAll(document: JsonObject): Place {
   return { x: Math.min(...xs), y: Math.max(...ys) + 2 * NODE_HEIGHT };
 }
 
-/** Changes what a note says, or where and how it stands; members that the editor does not know are kept. */
+/** Updates a note. Unknown fields are preserved. */
 export function changeNote(document: JsonObject, id: string, part: Partial<Omit<Note, "id">>): JsonObject {
   const notes = list(document).map((each) => {
     const note = noteIn(each);
@@ -63,7 +63,7 @@ export function removeNotes(document: JsonObject, ids: ReadonlySet<string>): Jso
   );
 }
 
-/** The node that a note stands next to: what it says is about that one. */
+/** The node next to a note, which the note is assumed to describe. */
 function nearest(graph: Graph, { x, y, width }: Note): string | undefined {
   const far = (place: Place) =>
     Math.hypot(place.x + NODE_WIDTH / 2 - x - width / 2, place.y + NODE_HEIGHT / 2 - y);
@@ -74,12 +74,12 @@ function nearest(graph: Graph, { x, y, width }: Note): string | undefined {
   return all.toSorted((one, other) => one.far - other.far)[0]?.id;
 }
 
-/** Notes that stand next to one of these nodes. */
+/** The notes next to any of these nodes. */
 export function notesAt(graph: Graph, notes: readonly Note[], nodes: ReadonlySet<string>): readonly Note[] {
   return notes.filter((note) => nodes.has(nearest(graph, note) ?? ""));
 }
 
-/** Moves each note as far as the node that it stands next to was moved. */
+/** Moves each note along with its adjacent node. */
 export function moveAlong(notes: readonly Note[], before: Graph, after: Graph): readonly Note[] {
   const places = (graph: Graph) => new Map(graph.nodes.map((node) => [node.id, placeOf(node)]));
   const [were, are] = [places(before), places(after)];
@@ -90,7 +90,7 @@ export function moveAlong(notes: readonly Note[], before: Graph, after: Graph): 
   });
 }
 
-/** A change that moves nodes, such as laying them out, and takes the notes along. */
+/** Wraps an edit that moves nodes, such as auto-layout, so that notes move too. */
 export const withNotesAlong =
   (change: (document: JsonObject) => JsonObject) =>
   (document: JsonObject): JsonObject => {

@@ -1,10 +1,10 @@
 import type { Graph } from "./graph";
 import { NODE_HEIGHT, NODE_WIDTH, placeOf } from "./layout";
 
-/** Room around the nodes, in pixels. */
+/** Margin around the nodes, in pixels. */
 const MARGIN = 40;
 
-/** All nodes of a graph as one shape, and what they take. */
+/** All nodes as a single path, with their bounding box. */
 export function overview(graph: Graph) {
   const places = graph.nodes.flatMap((node) => placeOf(node) ?? []);
   const [left, top, right, bottom] = places.reduce(

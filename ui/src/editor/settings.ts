@@ -19,10 +19,10 @@ const OPERATORS = {
   not_exists: text.operator.existsNot,
 };
 
-/** A program that stands in place of what else a node is told. */
+/** The schema of a VRL program that replaces a step's other settings. */
 const program = (description: string): Schema => ({ type: "string", format: "vrl", description });
 
-/** What becomes of messages on which a node fails. */
+/** A step's error handling policy. */
 const ON_ERROR: Schema = {
   description: text.onError.what,
   default: "fail",
@@ -81,7 +81,7 @@ const FIELDS: Schema = {
   },
 };
 
-/** A type of node that the engine describes. */
+/** A step type described by the engine. */
 interface Described {
   readonly type: string;
   readonly title: string;
@@ -89,16 +89,16 @@ interface Described {
   readonly schema: Schema;
 }
 
-/** Types of nodes whose forms come from the engine. */
+/** Step types whose form schemas come from the engine. */
 export const DESCRIBED = described.nodes as unknown as readonly Described[];
 
 function withOnError(type: string, schema: Schema): Schema {
-  // Those that remember make a dead letter of what they cannot take.
+  // Stateful operators always dead-letter messages that they cannot process.
   if (remembers(type) || type === "approve") return schema;
   return { ...schema, properties: { ...schema.properties, on_error: ON_ERROR } };
 }
 
-/** The schemas of what nodes are told; those of sources and sinks come from their connectors. */
+/** Step configuration schemas. Source and sink schemas come from their connectors. */
 const SCHEMAS: Readonly<Record<string, Schema>> = {
   ...Object.fromEntries(DESCRIBED.map(({ type, schema }) => [type, withOnError(type, schema)])),
   filter: CONDITIONS,
@@ -106,12 +106,12 @@ const SCHEMAS: Readonly<Record<string, Schema>> = {
   mapping: FIELDS,
 };
 
-/** The schema of a node's configuration; nothing for a type that this editor does not know. */
+/** A step's configuration schema; `undefined` for unknown types. */
 export function schemaOf(node: GraphNode): Schema | undefined {
   return SCHEMAS[node.type];
 }
 
-/** The configuration as the form has it: a single condition that stands alone is the first of a list. */
+/** The configuration as the form expects it, with a single inline condition converted to a list. */
 export function configOf(node: GraphNode): JsonObject {
   const { config = {} } = node;
   if (schemaOf(node) !== CONDITIONS || member(config, "field") === undefined) return config;
@@ -120,7 +120,9 @@ export function configOf(node: GraphNode): JsonObject {
   return { ...rest, conditions: [Object.fromEntries(single)] as JsonObject[] };
 }
 
-/** What a workflow as a whole is told, with the ids of the sinks that its dead letters or its buffer can be with. */
+/**
+ * The schema of workflow settings. `sinks` are the IDs available for the dead-letter sink and remote buffer.
+ */
 export function workflowSchema(sinks: readonly string[]): Schema {
   const choice = sinks.length > 0 ? { enum: [...sinks] } : { type: "string" };
   const offered = (schema: Schema, name: string): Schema => {
@@ -135,7 +137,7 @@ export function workflowSchema(sinks: readonly string[]): Schema {
   );
 }
 
-/** A buffer that another system keeps. */
+/** A remote buffer. */
 function elsewhere(type: "nats" | "kafka"): Schema {
   return {
     type: "object",
@@ -212,11 +214,11 @@ const WORKFLOW: Schema = {
 
 const SET = Object.keys(WORKFLOW.properties ?? {});
 
-/** Those members of a document that are about the workflow as a whole. */
+/** The workflow-level fields of a document. */
 export const settingsOf = (document: JsonObject): JsonObject =>
   Object.fromEntries(Object.entries(document).filter(([name]) => SET.includes(name)));
 
-/** The document with other settings. */
+/** Returns the document with new workflow settings. */
 export function withSettings(document: JsonObject, next: JsonObject): JsonObject {
   return SET.reduce((changed, name) => withMember(changed, name, next[name]), document);
 }

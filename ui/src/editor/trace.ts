@@ -8,7 +8,7 @@ import type { JsonObject } from "../format/exact";
 export type Trace = Schemas["Trace"];
 export type MessageView = Schemas["MessageView"];
 
-/** What a node did with a message. */
+/** A step's result for a traced message. */
 export interface Done {
   readonly input: MessageView | undefined;
   readonly outputs: readonly Trace["steps"][number]["outputs"][number][];
@@ -16,7 +16,7 @@ export interface Done {
   readonly error: string | undefined;
 }
 
-/** The document without the nodes that problems are about, so that a message can be followed as far as they stand. */
+/** Removes invalid nodes from a document, so that a message can be traced up to them. */
 export function withoutFaulty(document: JsonObject, problems: readonly ProblemAt[]): JsonObject | undefined {
   const graph = graphOf(document);
   const faulty = new Set(
@@ -30,8 +30,8 @@ export function withoutFaulty(document: JsonObject, problems: readonly ProblemAt
 }
 
 /**
- * What a node did with a message. One that could not be followed through has at least what came to it: it is what those
- * before it gave on.
+ * A step's result for a traced message. A step that could not be traced still has its input, taken from the
+ * upstream output.
  */
 export function doneAt(graph: Graph, trace: Trace, id: string): Done {
   const step = trace.steps.find((each) => each.node === id);

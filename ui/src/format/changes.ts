@@ -1,28 +1,28 @@
 import { isLosslessNumber, stringify } from "lossless-json";
 
-/** What differs at one place. */
+/** A single difference. */
 export interface Change {
   /** A JSON pointer. */
   readonly pointer: string;
-  /** As JSON; `undefined` is absent. */
+  /** The JSON value, or `undefined` if absent. */
   readonly was: string | undefined;
   readonly is: string | undefined;
 }
 
 type Members = Readonly<Record<string, unknown>>;
 
-/** A value as JSON; numbers keep their digits. */
+/** Serializes a value with exact numbers. */
 export function written(value: unknown): string {
   return stringify(value) ?? "";
 }
 
-/** The members of an object or a list; `undefined` for a scalar. */
+/** The entries of an object or array; `undefined` for a scalar. */
 export function members(value: unknown): Members | undefined {
   if (typeof value !== "object" || value === null || isLosslessNumber(value)) return undefined;
   return Array.isArray(value) ? Object.fromEntries(value.entries()) : (value as Members);
 }
 
-/** Finds where two values differ. */
+/** Lists the differences between two values. */
 export function changes(was: unknown, is: unknown, pointer = ""): Change[] {
   const before = members(was);
   const after = members(is);

@@ -1,13 +1,13 @@
-/** One line of a comparison. */
+/** One line of a diff. */
 export interface DiffLine {
   readonly kind: "same" | "gone" | "new";
   readonly text: string;
-  /** Its line number before and after, from 1. */
+  /** One-based line numbers before and after. */
   readonly before?: number;
   readonly after?: number;
 }
 
-/** Beyond so many comparisons a changed stretch is shown as replaced as a whole. */
+/** Above this many comparisons, a changed block is shown as fully replaced. */
 const CELLS_MAX = 4_000_000;
 
 /** Compares two texts line by line. */
@@ -36,7 +36,7 @@ export function diffLines(before: string, after: string): DiffLine[] {
   return lines;
 }
 
-/** The longest sequence of lines that both have, as pairs of places. */
+/** The longest common subsequence of lines, as index pairs. */
 function common(a: readonly string[], b: readonly string[]): [number, number][] {
   if (a.length * b.length > CELLS_MAX) return [];
   const width = b.length + 1;
@@ -58,7 +58,7 @@ function common(a: readonly string[], b: readonly string[]): [number, number][] 
   return pairs;
 }
 
-/** Lines that changed, with so many around them; `null` stands for lines left out. */
+/** Changed lines with surrounding context. `null` marks omitted lines. */
 export function excerpt(lines: readonly DiffLine[], around = 3): (DiffLine | null)[] {
   const near = (at: number) =>
     lines.slice(Math.max(0, at - around), at + around + 1).some((line) => line.kind !== "same");

@@ -1,4 +1,4 @@
-/** One event of a stream of server-sent events. */
+/** A server-sent event. */
 export interface ServerEvent {
   readonly name: string;
   readonly data: string;
@@ -7,12 +7,15 @@ export interface ServerEvent {
 function read(block: string): ServerEvent | undefined {
   const lines = block.split("\n").map((line) => /^(event|data): ?(.*)$/.exec(line));
   const data = lines.filter((line) => line?.[1] === "data").map((line) => line?.[2] ?? "");
-  // A comment is a sign of life and nothing else.
+  // Comments are only keep-alives.
   if (data.length === 0) return undefined;
   return { name: lines.find((line) => line?.[1] === "event")?.[2] ?? "message", data: data.join("\n") };
 }
 
-/** Reads the events of an answer as they come. Unlike an `EventSource` it does not ask again when the node has ended it. */
+/**
+ * Reads server-sent events from a response. Unlike `EventSource`, it does not reconnect when the server ends
+ * the stream.
+ */
 export async function* serverEvents(stream: ReadableStream<Uint8Array>): AsyncGenerator<ServerEvent> {
   const reader = stream.getReader();
   const text = new TextDecoder();

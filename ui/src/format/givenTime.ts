@@ -1,14 +1,14 @@
 import type { Zone } from "./time";
 
-/** Below it a number is of seconds, else of milliseconds: as milliseconds it would be in 1973. */
+/** Smaller numbers are seconds, larger ones milliseconds. As milliseconds, this value is in 1973. */
 const SECONDS_BELOW = 100_000_000_000;
 
 const PARTS =
   /^(\d{4})-(\d\d)-(\d\d)(?:[T ](\d\d):(\d\d)(?::(\d\d)(?:\.(\d{1,9}))?)?)?\s*(UTC|Z|[+\-−]\d\d:?\d\d)?$/i;
 
 /**
- * Reads a time that somebody typed or pasted: RFC 3339, the form that pages show, a date, or seconds or milliseconds
- * since 1970. Without a zone it is of the clock that pages show times by. `undefined` is no time.
+ * Parses a time entered as RFC 3339, the UI's display format, a date, or Unix seconds or milliseconds.
+ * Without an offset it uses the display time zone. Returns `undefined` if it is invalid.
  */
 export function givenTime(text: string, zone: Zone): number | undefined {
   const given = text.trim();
@@ -23,7 +23,7 @@ export function givenTime(text: string, zone: Zone): number | undefined {
   const ms = `.${fraction.slice(0, 3).padEnd(3, "0")}`;
   const at = Date.parse(written + ms + suffix(offset, zone));
   if (Number.isNaN(at)) return undefined;
-  // A day that the month does not have would be read as one of the next.
+  // An out-of-range day would roll over into the next month.
   return new Date(`${written}Z`).toISOString().startsWith(written) ? at : undefined;
 }
 

@@ -1,7 +1,7 @@
-/** What the node takes as an id: it stands in addresses, streams and file names. */
+/** A valid ID. IDs are used in URLs, stream names and file names. */
 const ID = /^[A-Za-z0-9][A-Za-z0-9_.-]{0,99}$/;
 
-/** Letters that are no others with a mark. */
+/** Letters that do not decompose into a base letter and a diacritic. */
 const SPELLED: Readonly<Record<string, string>> = {
   ß: "ss",
   æ: "ae",
@@ -12,7 +12,10 @@ const SPELLED: Readonly<Record<string, string>> = {
   þ: "th",
 };
 
-/** The id of what has a name: "Big orders" is `big-orders`. What can be an id stays as it is; empty where nothing is left. */
+/**
+ * Derives an ID from a name: "Big orders" becomes `big-orders`. A valid ID is unchanged. The result may be
+ * empty.
+ */
 export function idOf(name: string): string {
   const typed = name.trim();
   if (ID.test(typed)) return typed;
@@ -27,7 +30,7 @@ export function idOf(name: string): string {
     .replace(/[^a-z0-9]+$/, "");
 }
 
-/** The first of `in`, `in-2`, `in-3`, … that is free. */
+/** The first free ID of `in`, `in-2`, `in-3`, … */
 export function freeId(taken: Iterable<string>, wanted: string): string {
   const known = new Set(taken);
   if (!known.has(wanted)) return wanted;

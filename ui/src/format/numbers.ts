@@ -1,4 +1,4 @@
-/** Digits in groups, exact below ten thousand; above, three digits that count. */
+/** Formats a count: exact below 10,000, and with three significant digits above. */
 export function count(value: number | null | undefined): string {
   if (value == null) return "–";
   if (Math.abs(value) < 10_000) return grouped(value);
@@ -13,10 +13,10 @@ export function count(value: number | null | undefined): string {
   return grouped(value);
 }
 
-/** Making one takes far longer than using it. */
+/** Creating a formatter is much slower than using one. */
 const GROUPS = new Intl.NumberFormat("en-US", { maximumFractionDigits: 0 });
 
-/** All digits, in groups: for what is copied or compared. */
+/** Formats a number in full with thousands separators, for values that are copied or compared. */
 export function grouped(value: number | null | undefined): string {
   return value == null ? "–" : GROUPS.format(value);
 }
@@ -25,7 +25,7 @@ function short(value: number): string {
   return value >= 100 ? value.toFixed(0) : value.toFixed(1);
 }
 
-/** Messages a second. */
+/** Formats messages per second. */
 export function rate(perSecond: number | null | undefined): string {
   if (perSecond == null) return "–";
   if (perSecond === 0) return "0/s";
@@ -33,7 +33,7 @@ export function rate(perSecond: number | null | undefined): string {
   return `${count(Math.round(perSecond))}/s`;
 }
 
-/** Bytes in units of 1,024. */
+/** Formats bytes in binary units. */
 export function bytes(value: number | null | undefined): string {
   if (value == null) return "–";
   for (const [at, unit] of ["TiB", "GiB", "MiB", "KiB"].entries()) {
@@ -43,7 +43,7 @@ export function bytes(value: number | null | undefined): string {
   return `${value} B`;
 }
 
-/** One word or its plural. */
+/** Formats a count with a singular or plural noun. */
 export function plural(value: number, one: string, many = `${one}s`): string {
   return `${count(value)} ${value === 1 ? one : many}`;
 }

@@ -1,8 +1,8 @@
 import { below, steps } from "./place";
 
 /**
- * A field of a message in the one spelling that people read and write: `customer.city`. Where dots cannot name it, it is a
- * JSON pointer, which the node takes too.
+ * The canonical path of a message field: `customer.city`. Falls back to a JSON pointer, which the server also
+ * accepts, if dots cannot express it.
  */
 export function pathOf(names: readonly string[]): string {
   const [first = ""] = names;
@@ -10,9 +10,9 @@ export function pathOf(names: readonly string[]): string {
   return isPlain ? names.join(".") : pointerOf(names);
 }
 
-/** The same, exactly one place even where a key holds dots. */
+/** A field's JSON pointer, which is unambiguous even if a key contains dots. */
 export const pointerOf = (names: readonly string[]): string =>
   names.reduce((pointer, name) => below(pointer, name), "");
 
-/** The path of what a JSON pointer names in a message. */
+/** Converts a JSON pointer to a field path. */
 export const pathAt = (pointer: string): string => pathOf(steps(pointer));

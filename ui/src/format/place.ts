@@ -1,12 +1,12 @@
-/** Where a value stands in a text of JSON. */
+/** The location of a value in JSON text. */
 export interface Place {
   readonly from: number;
   readonly to: number;
-  /** Its line, from 1. */
+  /** One-based line number. */
   readonly line: number;
 }
 
-/** The steps of a JSON pointer. */
+/** Splits a JSON pointer into segments. */
 export function steps(pointer: string): string[] {
   return pointer
     .split("/")
@@ -14,12 +14,12 @@ export function steps(pointer: string): string[] {
     .map((step) => step.replaceAll("~1", "/").replaceAll("~0", "~"));
 }
 
-/** A JSON pointer one step further. */
+/** Appends a segment to a JSON pointer. */
 export function below(pointer: string, step: string | number): string {
   return `${pointer}/${String(step).replaceAll("~", "~0").replaceAll("/", "~1")}`;
 }
 
-/** Finds the value that a JSON pointer names, or the nearest one around it. `undefined` where the text is no JSON. */
+/** Locates the value at a JSON pointer, or its nearest ancestor. Returns `undefined` for invalid JSON. */
 export function placeOf(text: string, pointer: string): Place | undefined {
   const scan = new Scan(text);
   try {
@@ -36,7 +36,10 @@ class Scan {
 
   constructor(private readonly text: string) {}
 
-  /** Reads the value that begins here and returns where the one wanted stands, itself if nothing inside is. */
+  /**
+   * Scans the value at the current offset. Returns the range of the target, or of the value itself if the
+   * target is not inside it.
+   */
   find(wanted: readonly string[]): [number, number] {
     this.space();
     const from = this.at;

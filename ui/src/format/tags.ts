@@ -1,10 +1,10 @@
 import { member, printExact, without, type JsonObject } from "./exact";
 
-/** So many tags something bears at most, of so many characters. */
+/** Maximum tag count and tag length. */
 export const TAGS_MAX = 20;
 export const TAG_LENGTH = 50;
 
-/** Tags that are to be there, and tags that are not. */
+/** Tags to add and remove. */
 export interface TagChange {
   readonly add: readonly string[];
   readonly remove: readonly string[];
@@ -16,13 +16,13 @@ export function tagsOf(document: object): readonly string[] {
   return Array.isArray(tags) ? tags.filter((tag) => typeof tag === "string") : [];
 }
 
-/** What leads from some tags to others. */
+/** The difference between two tag lists. */
 export const changeOf = (before: readonly string[], after: readonly string[]): TagChange => ({
   add: after.filter((tag) => !before.includes(tag)),
   remove: before.filter((tag) => !after.includes(tag)),
 });
 
-/** The document with other tags; the same one where that changes nothing. */
+/** Applies a tag change. Returns the same object if nothing changes. */
 export function retagged(document: JsonObject, { add, remove }: TagChange): JsonObject {
   const before = tagsOf(document);
   const after = [...new Set([...before.filter((tag) => !remove.includes(tag)), ...add])];
@@ -30,7 +30,10 @@ export function retagged(document: JsonObject, { add, remove }: TagChange): Json
   return after.length === 0 ? without(document, ["tags"]) : { ...document, tags: after };
 }
 
-/** An edit with the tags that were given since it began; nothing where it changes them too, or more was changed. */
+/**
+ * Merges concurrent tag changes into an edit; `undefined` if the edit also changes tags or other fields
+ * changed concurrently.
+ */
 export function withTheirTags(
   base: JsonObject,
   mine: JsonObject,

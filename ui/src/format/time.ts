@@ -1,9 +1,9 @@
 import { unitText } from "../text/units";
 
-/** Which clock times are shown by. */
+/** The display time zone. */
 export type Zone = "local" | "UTC";
 
-/** A span of time in its largest two units. */
+/** Formats a duration with its two largest units. */
 export function span(ms: number): string {
   const seconds = Math.max(0, Math.floor(ms / 1000));
   if (seconds < 60) return unitText.s(seconds);
@@ -22,7 +22,7 @@ const UNITS = [
   [1_000, unitText.s],
 ] as const;
 
-/** How long ago something was, in its largest unit: a list that counts seconds is never still. */
+/** Formats a relative time with only its largest unit, so that lists do not tick every second. */
 export function ago(ms: number, nowMs: number): string {
   const passed = nowMs - ms;
   const unit = UNITS.find(([size]) => passed >= size);
@@ -31,7 +31,7 @@ export function ago(ms: number, nowMs: number): string {
 
 const two = (value: number) => String(value).padStart(2, "0");
 
-/** The time with date, seconds and zone. */
+/** Formats a timestamp with date, seconds and time zone. */
 export function absolute(ms: number, zone: Zone): string {
   const time = new Date(ms);
   if (zone === "UTC")
@@ -46,7 +46,7 @@ export function absolute(ms: number, zone: Zone): string {
   return `${date} ${clock} ${offset}`;
 }
 
-/** Hours, minutes, seconds. */
+/** Formats hours, minutes and seconds. */
 export function clock(ms: number, zone: Zone): string {
   return absolute(ms, zone).slice(11, 19);
 }

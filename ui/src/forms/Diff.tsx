@@ -7,7 +7,7 @@ const text = connectionText.diff;
 const SIGNS = { gone: "−", new: "+", same: "" } as const;
 const COLORS = { gone: "red", new: "teal", same: undefined } as const;
 
-/** Two texts compared line by line: sign, word and colour. */
+/** A line diff that marks changes with a sign, a word and a color. */
 export function Diff({ before, after, label }: { before: string; after: string; label: string }) {
   const lines = useMemo(() => diffLines(before, after), [before, after]);
   const shown = useMemo(() => excerpt(lines), [lines]);

@@ -18,17 +18,17 @@ import {
 import { ProgramField } from "./ProgramField";
 import { kindOf, plain, type Schema } from "./schema";
 
-/** What all fields of a form share. */
+/** Context shared by all fields of a form. */
 export interface Form {
-  /** The schema that references are followed in. */
+  /** The root schema, for resolving references. */
   readonly root: Schema;
   readonly problems: readonly ProblemAt[];
   readonly readOnly: boolean;
-  /** Fields of messages that are known, for what asks for one. */
+  /** Known message fields, for suggestions. */
   readonly fields?: readonly string[];
-  /** What else is told, below the field of a pointer. */
+  /** An extra note to show below the field at a pointer. */
   readonly note?: { readonly below: string; readonly says: ReactNode } | undefined;
-  /** Fields that are asked for in a way of their own, by their pointers. */
+  /** Custom field renderers, by pointer. */
   readonly own?: Readonly<Record<string, (props: FieldProps) => ReactNode>> | undefined;
 }
 
@@ -37,14 +37,14 @@ export const FormContext = createContext<Form>({ root: {}, problems: [], readOnl
 export interface FieldProps {
   readonly schema: Schema;
   readonly label: string;
-  /** Where the value stands in the document: also the id of its field. */
+  /** The value's JSON pointer, which is also the input's ID. */
   readonly pointer: string;
   readonly value: Json | undefined;
   readonly onChange: (next: Json | undefined) => void;
   readonly required?: boolean | undefined;
 }
 
-/** What every input has: its name, what it is for, and what the node says is wrong with it. */
+/** Common input props: label, description and server validation error. */
 export function useInput({ schema: given, label, pointer, required }: FieldProps) {
   const { root, problems, readOnly, fields } = useContext(FormContext);
   const schema = plain(root, given);
@@ -62,32 +62,32 @@ export function useInput({ schema: given, label, pointer, required }: FieldProps
       required: required ?? false,
       error: own.length > 0 ? <Said>{own.map((problem) => problem.message).join("; ")}</Said> : undefined,
       disabled: readOnly,
-      // What of a message can stand in it, for those who put that there by a click.
+      // Tells the sample field picker what can be inserted here.
       "data-takes": schema.format,
     },
   };
 }
 
-/** The default, or an example: both only as a hint, neither is written into the document. */
+/** The default or an example. It is only a hint and is never written to the document. */
 function placeholder(schema: Schema): string {
   if (schema.default != null) return scalar(schema.default);
   const [example] = schema.examples ?? [];
   return example === undefined ? text.optional : text.example(scalar(example));
 }
 
-/** A description; what stands in backticks is code. */
+/** A description, with backticks rendered as code. */
 export function Described({ children }: { children: string }) {
   return <Said>{children.replaceAll(/\s+/g, " ")}</Said>;
 }
 
-/** One value of a document, by its schema. */
+/** The form field for one value. */
 export function Field(props: FieldProps) {
   const { own } = useContext(FormContext);
   const given = own?.[props.pointer];
   return given ? given(props) : <SchemaField {...props} />;
 }
 
-/** The field that a schema alone makes. */
+/** The default field for a schema. */
 export function SchemaField(props: FieldProps) {
   const { root } = useContext(FormContext);
   const kind = kindOf(root, props.schema);
@@ -126,7 +126,7 @@ export function SchemaField(props: FieldProps) {
   }
 }
 
-/** Several fields under one name. */
+/** A labeled group of fields. */
 export function Grouped({ children, ...props }: FieldProps & { children: ReactNode }) {
   const { props: input } = useInput(props);
   return (

@@ -5,7 +5,7 @@ import { parseExact } from "../format/exact";
 import { placeOf } from "../format/place";
 import { Problems } from "./Problems";
 
-/** Why a text is no JSON; nothing where it is. */
+/** The JSON syntax error in a text, if any. */
 export function syntaxError(text: string): string | undefined {
   try {
     parseExact(text);
@@ -15,7 +15,7 @@ export function syntaxError(text: string): string | undefined {
   }
 }
 
-/** A document as text, with everything that is wrong with it; each finding leads to its place in the text. */
+/** A JSON editor that lists validation errors, each linked to its location. */
 export function JsonText({
   label,
   description,

@@ -5,7 +5,7 @@ import { Said } from "../parts/Said";
 import { FormContext } from "./Field";
 import { focusField } from "./focus";
 
-/** A sentence about a form as the node says it; a key in it is the way to its field. */
+/** A server message in which each configuration key links to its form field. */
 export function Keys({ pointer, children }: { pointer: string; children: string }) {
   const { properties = {} } = useContext(FormContext).root;
   return (

@@ -5,7 +5,7 @@ import { useState } from "react";
 import { listingText } from "../text/listing";
 import { PAGE_ROWS } from "./list-search";
 
-/** Searches while one types; the address follows. */
+/** A search-as-you-type input that updates the URL. */
 export function SearchBox({
   label,
   value,
@@ -17,7 +17,7 @@ export function SearchBox({
 }) {
   const [typed, setTyped] = useState(value ?? "");
   const [sent, setSent] = useState(value);
-  // The way back of the browser changes the address without typing.
+  // The browser's Back button changes the URL without typing.
   if (value !== sent) {
     setSent(value);
     setTyped(value ?? "");
@@ -44,7 +44,7 @@ export function SearchBox({
   );
 }
 
-/** Which page of how many. */
+/** Pagination controls. */
 export function Pages({
   total,
   page = 1,

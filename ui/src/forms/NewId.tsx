@@ -1,7 +1,7 @@
 import { Said } from "../parts/Said";
 import { text } from "../text/en";
 
-/** Says below the field of a name which id comes of it. */
+/** Shows the ID that will be derived from a name. */
 export function NewId({ id }: { id: string }) {
   return <Said>{text.newId(id)}</Said>;
 }

@@ -4,7 +4,7 @@ import type { ProblemAt } from "../api/problem";
 import { Said } from "../parts/Said";
 import { unitText } from "../text/units";
 
-/** Everything that is wrong with a document, each a way to the place where it is. */
+/** A document's validation errors, each linked to its location. */
 export function Problems({
   title,
   problems,
@@ -13,7 +13,7 @@ export function Problems({
 }: {
   title: string;
   problems: readonly ProblemAt[];
-  /** The line of a pointer, where the document is shown as text. */
+  /** Maps a pointer to a line number, if the document is shown as text. */
   line?: (pointer: string) => number | undefined;
   onGo: (pointer: string) => void;
 }) {

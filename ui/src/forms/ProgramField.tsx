@@ -7,7 +7,7 @@ import { suggest, type Suggestion } from "./suggest";
 
 const text = settingsText.program;
 
-/** A program. What could come next is offered below it: arrows choose, Enter takes, Escape closes the list. */
+/** A VRL input with autocomplete: arrow keys select, Enter accepts and Escape closes. */
 export function ProgramField(props: FieldProps) {
   const { props: input, known, readOnly } = useInput(props);
   const field = useRef<HTMLTextAreaElement>(null);
@@ -76,7 +76,7 @@ export function ProgramField(props: FieldProps) {
             id={option(at)}
             role="option"
             aria-selected={at === chosen}
-            // The field keeps the focus.
+            // Keep focus in the input.
             onMouseDown={(event) => {
               event.preventDefault();
               take(each);

@@ -3,7 +3,7 @@ import type { Clash } from "../editor/merge";
 import { conflictText as text } from "../text/conflict";
 import { Diff } from "./Diff";
 
-/** What each of two people has changed of what both began with. */
+/** Both sides' changes relative to their common base. */
 export function ThreeWay({
   base,
   mine,
@@ -13,7 +13,7 @@ export function ThreeWay({
   base: string;
   mine: string;
   theirs: string;
-  /** Where both have changed the same. */
+  /** Paths that both sides changed. */
   clashes: readonly Clash[];
 }) {
   return (

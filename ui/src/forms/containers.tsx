@@ -19,7 +19,7 @@ import { connectionText as text } from "../text/connections";
 import { Field, FormContext, Grouped, type FieldProps } from "./Field";
 import { isKeptSecret, kindOf, plain, unknownKeys, withMember, type Schema, type Variant } from "./schema";
 
-/** The members of an object: first those that are needed or usual, then the others behind a button. */
+/** An object's fields: required and common ones first, advanced ones collapsed. */
 export function ObjectField({ schema: given, pointer, value, onChange }: FieldProps) {
   const { root, problems, note } = useContext(FormContext);
   const schema = plain(root, given);
@@ -80,16 +80,16 @@ export function ObjectField({ schema: given, pointer, value, onChange }: FieldPr
   );
 }
 
-/** Values in an order. */
+/** An array of values. */
 export function ListField({ items, ...props }: FieldProps & { items: Schema }) {
   const { root, readOnly } = useContext(FormContext);
   const { value, onChange, pointer, schema } = props;
   const fresh = kindOf(root, items).kind === "object" ? {} : "";
   const given = Array.isArray(value) ? value : [];
-  // What needs at least one begins with one to be filled.
+  // A non-empty array starts with one blank item.
   const list = given.length === 0 && plain(root, schema).minItems ? [fresh] : given;
   const set = (next: Json[]) => onChange(next.length === 0 ? undefined : next);
-  // A field keeps what is typed in it: when one is removed, those behind it are made anew.
+  // Inputs hold their own text, so removing an item remounts those after it.
   const [removed, setRemoved] = useState(0);
   return (
     <Grouped {...props}>
@@ -143,14 +143,14 @@ function Add({ label, onClick }: { label: string; onClick: () => void }) {
   );
 }
 
-/** A name and its value. The key stays with them when others are removed: a field keeps what is typed in it. */
+/** A map entry. Its React key is stable when other rows are removed, because inputs hold their own text. */
 interface Row {
   readonly key: number;
   readonly name: string;
   readonly value: Json | undefined;
 }
 
-/** Values by names that people choose. Two rows may have one name while it is typed; the last one is what is sent. */
+/** A map with user-defined keys. Duplicates are allowed while typing; the last one wins. */
 export function MapField({ values, ...props }: FieldProps & { values: Schema }) {
   const { root, readOnly } = useContext(FormContext);
   const { value, onChange, pointer, schema } = props;
@@ -164,7 +164,7 @@ export function MapField({ values, ...props }: FieldProps & { values: Schema }) 
   const set = (next: readonly Row[]) => {
     setRows(next);
     const said = next.filter((row) => row.name !== "").map((row) => [row.name, row.value ?? ""] as const);
-    // What is absent of secrets is kept, so that one has to be said to be gone.
+    // The server keeps omitted secrets, so a removal must be explicit.
     const gone = Object.keys(given).filter((name) => given[name] === null || isKeptSecret(given[name]));
     const all = { ...Object.fromEntries(gone.map((name) => [name, null])), ...Object.fromEntries(said) };
     onChange(Object.keys(all).length === 0 ? undefined : all);
@@ -219,12 +219,12 @@ export function MapField({ values, ...props }: FieldProps & { values: Schema }) 
   );
 }
 
-/** A map that was written as one text stays one. */
+/** A map written as a single string stays a string. */
 function TextRow(props: FieldProps) {
   return <Field {...props} schema={{ ...props.schema, type: "string", additionalProperties: false }} />;
 }
 
-/** An object of one of several shapes: first which one, then its members. */
+/** A tagged union: the variant selector, then its fields. */
 export function VariantsField({
   by,
   variants,
@@ -257,7 +257,7 @@ export function VariantsField({
   );
 }
 
-/** The member that tells shapes apart is known, but has its own field above. */
+/** The discriminator is a known field, but has its own input above. */
 function withConstant(schema: Schema, by: string, value: string): Schema {
   const hidden: Schema = { const: value, "x-hidden": true };
   return { ...schema, properties: { ...schema.properties, [by]: hidden } };

@@ -3,8 +3,8 @@ import { useMe } from "../app/session";
 import { omit } from "../format/omit";
 
 /**
- * What has been typed and not been saved, with the version that it is based on. It outlives the page that it was typed
- * on, and the end of a session, but not the tab: secrets may be among it, so it is written nowhere.
+ * Unsaved input and the version that it is based on. It survives navigation and session expiry, but not
+ * closing the tab: it may contain secrets, so it is never persisted.
  */
 export interface Draft<T> {
   readonly value: T;
@@ -16,7 +16,7 @@ const useStore = create<{ readonly drafts: Readonly<Record<string, Draft<unknown
   drafts: {},
 }));
 
-/** The draft of the person who is logged in. */
+/** The current user's unsaved input for a form. */
 export function useDraft<T>(name: string): [Draft<T> | undefined, (next: Draft<T> | undefined) => void] {
   const { username } = useMe();
   const key = `${username}/${name}`;

@@ -1,7 +1,7 @@
-/** So many frames a part of a form may take to unfold. */
+/** Maximum frames to wait for a collapsed section to open. */
 const FRAMES_MAX = 60;
 
-/** Moves to the field of a pointer, or to the nearest one around it. What it is folded away in is opened. */
+/** Focuses the field at a pointer, or its nearest ancestor, expanding collapsed sections. */
 export function focusField(pointer: string): void {
   for (let at = pointer; at !== ""; at = at.slice(0, at.lastIndexOf("/"))) {
     const field = document.getElementById(at);

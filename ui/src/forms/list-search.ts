@@ -1,27 +1,27 @@
 import { said } from "../app/address";
 import type { Kind, Narrow } from "../api/lists";
 
-/** Rows of one page of a list. */
+/** Rows per page. */
 export const PAGE_ROWS = 50;
 
-/** Where in a list somebody is; it stands in the address. */
+/** A list's page and search text, stored in the URL. */
 export interface ListSearch {
   page?: number;
   search?: string;
 }
 
-/** The same of a list that can be narrowed by more than words. */
+/** The URL state of a list that also has filters. */
 export interface NarrowSearch extends Narrow {
   readonly page?: number;
 }
 
-/** Reads the place in a list from an address. What makes no sense is left out. */
+/** Parses the page and search text from the URL, ignoring invalid values. */
 export function readListSearch(search: Record<string, unknown>): ListSearch {
   const page = Number(search["page"]);
   return { ...(Number.isInteger(page) && page > 1 ? { page } : {}), ...said(search, "search") };
 }
 
-/** Reads what a list is narrowed to besides; each has what only it can be narrowed by. */
+/** Parses the filters that apply to this resource type. */
 export function readNarrowSearch(kind: Kind, search: Record<string, unknown>): NarrowSearch {
   const { favourite, active } = search;
   return {
@@ -32,5 +32,5 @@ export function readNarrowSearch(kind: Kind, search: Record<string, unknown>): N
   };
 }
 
-/** What the node is asked for. */
+/** Converts URL state to an API query. */
 export const pageOf = ({ page = 1, ...narrow }: NarrowSearch) => ({ page, limit: PAGE_ROWS, ...narrow });

@@ -1,7 +1,10 @@
 import type { ProblemAt } from "../api/problem";
 import { below } from "../format/place";
 
-/** Findings at the fields that they are about: what is missing is said of the object around it, and shown where it is to be. */
+/**
+ * Attaches validation errors to their fields. The server reports a missing field on its parent object, so the
+ * error is moved to the field.
+ */
 export function placed(problems: readonly ProblemAt[]): ProblemAt[] {
   return problems.map((problem) => {
     const missing = /^`([^`]+)` is missing/.exec(problem.message)?.[1];

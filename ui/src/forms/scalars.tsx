@@ -7,7 +7,9 @@ import { connectionText as text } from "../text/connections";
 import { useInput, type FieldProps } from "./Field";
 import { isKeptSecret, type Choice } from "./schema";
 
-/** A text. What is empty is absent, so that the default holds. Fields of messages that are known are offered. */
+/**
+ * A string input that suggests known message fields. An empty value is omitted, so that the default applies.
+ */
 export function TextField(props: FieldProps) {
   const { props: input, known } = useInput(props);
   const list = `${input.id} known`;
@@ -31,7 +33,7 @@ export function TextField(props: FieldProps) {
   );
 }
 
-/** Text of several lines in which every letter counts. */
+/** A multi-line input that preserves every character. */
 export function ScriptField(props: FieldProps) {
   const { props: input } = useInput(props);
   return (
@@ -48,7 +50,7 @@ export function ScriptField(props: FieldProps) {
   );
 }
 
-/** What was typed as a value: JSON where it is some, else the text itself. */
+/** Parses input as JSON, falling back to a plain string. */
 export function readLiteral(typed: string): Json | undefined {
   if (typed.trim() === "") return undefined;
   try {
@@ -58,7 +60,7 @@ export function readLiteral(typed: string): Json | undefined {
   }
 }
 
-/** A value as it is typed: a text that could be read as something else stands in quotes. */
+/** Formats a value for input, quoting strings that would otherwise parse as another type. */
 export function writeLiteral(value: Json | undefined): string {
   if (value === undefined) return "";
   if (value === null) return "null";
@@ -66,7 +68,10 @@ export function writeLiteral(value: Json | undefined): string {
   return readLiteral(value) === value ? value : JSON.stringify(value);
 }
 
-/** Any value. Words stand as they are; numbers, `true`, `null`, lists and objects are what they look like. */
+/**
+ * An input for any value. Numbers, booleans, `null`, arrays and objects are parsed; anything else is a
+ * string.
+ */
 export function LiteralField(props: FieldProps) {
   const { props: input } = useInput(props);
   const [typed, setTyped] = useState(() => writeLiteral(props.value));
@@ -83,7 +88,7 @@ export function LiteralField(props: FieldProps) {
   );
 }
 
-/** A number as it is typed: no digit is lost, and a reference such as `${env:PORT}` stays one. */
+/** Parses a number without losing digits. References such as `${env:PORT}` are preserved. */
 export function readNumber(typed: string): Json | undefined {
   const trimmed = typed.trim();
   if (trimmed === "") return undefined;
@@ -103,7 +108,7 @@ export function NumberField({ whole, ...props }: FieldProps & { whole: boolean }
   );
 }
 
-/** Yes, no, or what is the default: three answers, so that a default is not written down by looking at it. */
+/** Yes, no or default. The third state keeps the form from writing the default into the document. */
 export function BooleanField(props: FieldProps) {
   const { props: input, schema } = useInput(props);
   const byDefault = typeof schema.default === "boolean" ? (schema.default ? "yes" : "no") : undefined;
@@ -125,11 +130,11 @@ export function BooleanField(props: FieldProps) {
   );
 }
 
-/** One of several values. A value that is none of them is shown too. */
+/** An enum input. An unknown current value is shown too. */
 export function ChoiceField({ choices, ...props }: FieldProps & { choices: readonly Choice[] }) {
   const { props: input, schema } = useInput(props);
   const given = scalar(props.value);
-  // The node takes a word in any case.
+  // The server matches enum values case-insensitively.
   const meant = choices.find((choice) => choice.value.toLowerCase() === given.trim().toLowerCase());
   const value = meant?.value ?? given;
   const known = value === "" || choices.some((choice) => choice.value === value);
@@ -157,18 +162,19 @@ export function ChoiceField({ choices, ...props }: FieldProps & { choices: reado
 }
 
 /**
- * A secret: whether there is one, never which. What is kept is sent back as it was until something else has been typed,
- * so that an empty field never wipes it out. A reference is no secret and is shown whole.
+ * A secret input that shows whether a value is set, never the value. The stored marker is sent back until the
+ * user types a new value, so an empty input never erases the secret. References are not secret and are shown
+ * in full.
  */
 export function SecretField(props: FieldProps) {
   const { props: input, readOnly } = useInput(props);
   const { value, onChange, label } = props;
   const [kept] = useState<Json | undefined>(() =>
-    // Only one that is kept can be marked as to be removed.
+    // Only a stored secret can be marked for removal.
     value === null ? { $secret: "set" } : isKeptSecret(value) ? value : undefined,
   );
   const [replacing, setReplacing] = useState(false);
-  // Whoever has pressed a button here goes on where it was.
+  // After a button press, focus moves to the control that replaces it.
   const [isHere, setHere] = useState(false);
   const replace = () => {
     setHere(true);
@@ -232,7 +238,7 @@ export function SecretField(props: FieldProps) {
   );
 }
 
-/** A small button that says, for those who hear it alone, which field it is of. */
+/** A small button whose accessible name includes its field's label. */
 function Small({
   label,
   isNext = false,
@@ -240,7 +246,7 @@ function Small({
   children,
 }: {
   label: string;
-  /** It has the focus from the beginning. */
+  /** Focused on mount. */
   isNext?: boolean;
   onClick: () => void;
   children: string;
@@ -258,7 +264,9 @@ function Small({
   );
 }
 
-/** Whatever has no field of its own, as JSON. What cannot be read yet stays in the field, and is not taken over. */
+/**
+ * A JSON fallback for values without a dedicated input. Invalid text stays in the input and is not applied.
+ */
 export function JsonField(props: FieldProps) {
   const { props: input } = useInput(props);
   const [typed, setTyped] = useState(() => (props.value === undefined ? "" : printExact(props.value)));

@@ -1,7 +1,7 @@
 import { isObject, member, type Json, type JsonObject } from "../format/exact";
 import { omit } from "../format/omit";
 
-/** What the forms read of a JSON Schema. */
+/** The subset of JSON Schema that forms use. */
 export interface Schema {
   type?: string | string[];
   title?: string;
@@ -23,22 +23,22 @@ export interface Schema {
   minProperties?: number;
   writeOnly?: boolean;
   $ref?: string;
-  /** What a new document gets where it says nothing; in a stored one, `default` holds. */
+  /** The default for new documents. Stored documents use `default`. */
   "x-new"?: Json;
   "x-unit"?: string;
   "x-advanced"?: boolean;
   "x-group"?: string;
-  /** It is the id of such a thing. */
+  /** The value is the ID of a resource of this type. */
   "x-refers"?: "sink";
-  /** It has its field elsewhere. */
+  /** The field is rendered elsewhere. */
   "x-hidden"?: boolean;
-  /** Its usual members stand beside each other. */
+  /** The common fields are laid out in a row. */
   "x-row"?: boolean;
 }
 
 export interface Choice {
   readonly value: string;
-  /** What is read in its place. */
+  /** The display label. */
   readonly label?: string | undefined;
   readonly description?: string | undefined;
 }
@@ -48,7 +48,7 @@ export interface Variant {
   readonly schema: Schema;
 }
 
-/** How a value is asked for. */
+/** The type of input for a value. */
 export type Kind =
   | {
       readonly kind:
@@ -60,7 +60,7 @@ export type Kind =
   | { readonly kind: "object"; readonly properties: Readonly<Record<string, Schema>> }
   | { readonly kind: "variants"; readonly by: string; readonly variants: readonly Variant[] };
 
-/** Follows references, and leaves out that a value may be `null`: absent says the same. */
+/** Resolves references and drops `null` from the type, since it is equivalent to absent. */
 export function plain(root: Schema, schema: Schema, depth = 0): Schema {
   if (depth > 16) return {};
   if (schema.$ref?.startsWith("#")) {
@@ -89,7 +89,7 @@ function pointed(root: Schema, pointer: string): Schema {
   return isObject(at) ? at : {};
 }
 
-/** Says how the values of a schema are asked for. Whatever has no field of its own is asked for as JSON. */
+/** Chooses the input type for a schema, falling back to JSON. */
 export function kindOf(root: Schema, given: Schema): Kind {
   const schema = plain(root, given);
   if (schema.writeOnly) return { kind: "secret" };
@@ -134,7 +134,7 @@ function choicesOf(root: Schema, schema: Schema): Choice[] | undefined {
   return branches.length > 0 && all ? choices : undefined;
 }
 
-/** Objects of several shapes, told apart by one member that is a constant in each. */
+/** The variants of a union that has a constant discriminator field. */
 function variantsOf(root: Schema, schema: Schema): Kind | undefined {
   const branches = (schema.oneOf ?? schema.anyOf ?? []).map((branch) => plain(root, branch));
   const [first] = branches;
@@ -152,18 +152,18 @@ function variantsOf(root: Schema, schema: Schema): Kind | undefined {
   return { kind: "variants", by, variants };
 }
 
-/** Whether a value is a secret that the node keeps and does not show. */
+/** Whether a value is the marker of a stored secret. */
 export function isKeptSecret(value: Json | undefined): boolean {
   return isObject(value) && member(value, "$secret") !== undefined;
 }
 
-/** Members that a schema has no field for. They are kept as they are. */
+/** Keys that the schema does not define. They are preserved. */
 export function unknownKeys(root: Schema, schema: Schema, value: Json | undefined): string[] {
   const known = plain(root, schema).properties;
   return known && isObject(value) ? Object.keys(value).filter((name) => !Object.hasOwn(known, name)) : [];
 }
 
-/** The schema as it holds for a document that is made. */
+/** The schema with the defaults for a new document. */
 export function forNew(schema: Schema): Schema {
   const properties = Object.entries(schema.properties ?? {}).map(([name, property]) => {
     const given = property["x-new"];
@@ -172,7 +172,7 @@ export function forNew(schema: Schema): Schema {
   return { ...schema, properties: Object.fromEntries(properties) };
 }
 
-/** The object with another value for one of its members; `undefined` takes the member out. Order is kept. */
+/** Returns the object with one field set, or removed if `undefined`. Key order is preserved. */
 export function withMember(value: Json | undefined, name: string, next: Json | undefined): JsonObject {
   const before = isObject(value) ? value : {};
   if (next !== undefined) return { ...before, [name]: next };

@@ -1,23 +1,23 @@
 import described from "../editor/described.json";
 
-/** Something that could go on a program where somebody types. */
+/** An autocomplete suggestion. */
 export interface Suggestion {
-  /** What takes the place of what was typed. */
+  /** The replacement text. */
   readonly put: string;
-  /** What is shown. */
+  /** The display text. */
   readonly shown: string;
 }
 
 export interface Suggestions {
-  /** Where what was typed begins. */
+  /** The offset where the replaced text starts. */
   readonly from: number;
   readonly all: readonly Suggestion[];
 }
 
-/** So many are offered at once. */
+/** Maximum number of suggestions. */
 const MOST = 8;
 
-/** What stands beside the payload. */
+/** Message attributes outside the payload. */
 const BESIDE = [
   "%before",
   "%database",
@@ -32,7 +32,7 @@ const BESIDE = [
   "%time",
 ];
 
-/** A path of a field as the language writes it: `items.0.sku` is `.items[0].sku`. */
+/** Converts a field path to VRL: `items.0.sku` becomes `.items[0].sku`. */
 export function pathOf(field: string): string {
   const steps = field.split(".").map((name) => {
     if (/^\d+$/.test(name)) return `[${name}]`;
@@ -47,10 +47,10 @@ const FUNCTIONS: readonly Suggestion[] = described.functions.map((signature) => 
   shown: signature,
 }));
 
-/** What could stand where the cursor is: fields behind a dot, names behind `%`, else functions. */
+/** Suggestions at the cursor: fields after `.`, attributes after `%`, otherwise functions. */
 export function suggest(program: string, cursor: number, fields: readonly string[]): Suggestions {
   const before = program.slice(0, cursor);
-  // Nothing is offered within a comment or a text.
+  // No suggestions inside comments or strings.
   const line = before.slice(before.lastIndexOf("\n") + 1);
   const isText = (line.match(/"/g)?.length ?? 0) % 2 === 1 || line.trimStart().startsWith("#");
   const typed = isText ? "" : (/(?:%\w*|(?<![\w)\]])\.[\w.[\]@"]*|\b[a-z_]\w*)$/.exec(before)?.[0] ?? "");

@@ -12,15 +12,15 @@ import type { Curve } from "./curves";
 import { figure } from "./figures";
 import classes from "./history.module.css";
 
-/** What the figures beside a chart take, in pixels. */
+/** Width of the y-axis labels, in pixels. */
 const AXIS_PX = 52;
 
 const HEIGHT_PX = 110;
 
-/** What has lasted longer than so many pixels is a band. */
+/** Events wider than this many pixels are drawn as bands. */
 const BAND_PX = 3;
 
-/** Hours and minutes; with seconds where the lines are less than a minute apart, and days where they are far apart. */
+/** Time axis labels: hours and minutes, with seconds for sub-minute ticks and days for long ranges. */
 function labels(at: readonly number[], zone: Zone): string[] {
   const [first = 0, second = Infinity] = at;
   const step = second - first;
@@ -31,22 +31,24 @@ function labels(at: readonly number[], zone: Zone): string[] {
   });
 }
 
-/** Half of a time below a chart, in pixels. */
+/** Half the width of a time label, in pixels. */
 const HALF_LABEL_PX = 22;
 
-/** Whether the label of a time has room before the chart's end. */
+/** Whether a time label fits before the end of the chart. */
 const fits = (chart: UPlot, time = 0) => AXIS_PX + chart.valToPos(time, "x") + HALF_LABEL_PX <= chart.width;
 
 interface Props {
   readonly curve: Curve;
-  /** Seconds since 1970. */
+  /** Unix seconds. */
   readonly times: readonly number[];
   readonly events: readonly Happening[];
-  /** Called with the time at which somebody clicks. */
+  /** Called with the clicked time. */
   readonly onPick: (ms: number) => void;
 }
 
-/** One line over time. Those who see no picture read the table below the charts, and pick times in the timeline. */
+/**
+ * A time series chart. Screen reader users get the table below the charts, and select times in the timeline.
+ */
 export function Chart({ curve: { label, unit, values }, times, events, onPick }: Props) {
   const { ref: measured, width } = useElementSize();
   const frame = useRef<HTMLDivElement>(null);
@@ -120,7 +122,7 @@ export function Chart({ curve: { label, unit, values }, times, events, onPick }:
   );
 }
 
-/** Where something has happened: a line for a moment, a band for what has lasted. */
+/** Event markers: a line for an instant, a band for an interval. */
 function Marks({
   events,
   from,

@@ -9,7 +9,7 @@ import { Steps } from "./Steps";
 
 const text = historyText.charts;
 
-/** Small charts with one time below all of them, and marks where something has happened. */
+/** Small charts with a shared time axis and event markers. */
 export function Charts({
   history,
   events,

@@ -9,7 +9,7 @@ import { happened, historyText } from "../text/history";
 
 const text = historyText.moment;
 
-/** What has last changed before a moment, and what went on then. */
+/** The last changes before a point in time, and the events in progress at it. */
 export function around(events: readonly Happening[], atMs: number) {
   const lasted = events.filter((event) => event.at_ms <= atMs && (event.until_ms ?? Infinity) >= atMs);
   const changed = events.find(
@@ -18,7 +18,7 @@ export function around(events: readonly Happening[], atMs: number) {
   return { lasted: lasted.filter((event) => event.until_ms !== event.at_ms), changed };
 }
 
-/** The ways on from a moment: what had changed, what the node wrote, and what came in. */
+/** Links from a point in time to the preceding change, logs and messages. */
 export function Moment({
   atMs,
   workflow,
@@ -33,10 +33,10 @@ export function Moment({
   const nameOf = useNameOf();
   const { lasted, changed } = around(events, atMs);
   const version = changed?.version ?? 0;
-  // Where all workflows are looked at, whoever looks at an event wants the messages of its workflow.
+  // On pages that cover all workflows, link to the messages of the event's workflow.
   const whose = workflow ?? events.find((event) => event.at_ms === atMs && event.workflow)?.workflow;
   const place = useRef<HTMLDivElement>(null);
-  // Whoever clicks far down in a list sees it as well.
+  // Reveal the panel even if the user clicked far down the list.
   useEffect(() => {
     place.current?.scrollIntoView({ block: "nearest" });
   }, [atMs]);

@@ -13,10 +13,10 @@ import { Timeline } from "./Timeline";
 
 const Charts = lazy(() => import("./Charts").then((module) => ({ default: module.Charts })));
 
-/** What a row of charts takes, in pixels. */
+/** Height of a row of charts, in pixels. */
 const CHARTS_HEIGHT = 140;
 
-/** Which past is looked at: it stands in the address of whichever page. */
+/** The selected time range and instant, stored in the current page's URL. */
 export function usePast(standard: Range) {
   const search: PastSearch = useSearch({ strict: false });
   const navigate = useNavigate();
@@ -32,7 +32,7 @@ export function usePast(standard: Range) {
   };
 }
 
-/** How far back is looked. */
+/** The time range selector. */
 export function Ranges({ range, onChange }: { range: Range; onChange: (range: Range) => void }) {
   return (
     <SegmentedControl
@@ -48,11 +48,11 @@ export function Ranges({ range, onChange }: { range: Range; onChange: (range: Ra
 interface Props {
   readonly whose: Whose;
   readonly standard?: Range;
-  /** It stands far down its page: charts are loaded once somebody has come there. */
+  /** The section is below the fold, so charts load when it scrolls into view. */
   readonly isBelow?: boolean;
 }
 
-/** What something has done, and what has happened meanwhile: the answer to why it broke is mostly here. */
+/** Metrics charts with the events from the same period, for diagnosing incidents. */
 export function Past({ whose, standard = "1h", isBelow = false }: Props) {
   const { range, atMs, setRange, pick } = usePast(standard);
   const history = useQuery(historyQuery(whose, range));

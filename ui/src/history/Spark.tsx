@@ -1,7 +1,7 @@
 import { memo } from "react";
 import classes from "./history.module.css";
 
-/** A line without words; the number beside it says what it is now. */
+/** A decorative sparkline. The adjacent number shows the current value. */
 export const Spark = memo(function Spark({ values }: { values: readonly (number | null)[] }) {
   const most = Math.max(1, ...values.map((value) => value ?? 0));
   const step = 100 / Math.max(1, values.length - 1);

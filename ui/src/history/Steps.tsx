@@ -8,7 +8,7 @@ import { figure } from "./figures";
 
 const text = historyText.charts;
 
-/** Rows of the table at most. */
+/** Maximum table rows. */
 const ROWS_MAX = 400;
 
 interface Props {
@@ -16,7 +16,9 @@ interface Props {
   readonly curves: readonly Curve[];
 }
 
-/** What the charts show, as a table: for those who see no picture, and for exact figures. Its rows are there while it is open. */
+/**
+ * The chart data as a table, for screen readers and exact values. Rows are rendered only while it is open.
+ */
 export function Steps(props: Props) {
   const [isOpen, setOpen] = useState(false);
   return (

@@ -12,10 +12,10 @@ import classes from "./history.module.css";
 
 const text = historyText;
 
-/** So many are shown at first. */
+/** Number of events shown initially. */
 const SHOWN = 12;
 
-/** What has happened, newest first. The time of each leads to what else was then. */
+/** Events, newest first. Each timestamp opens the details for that time. */
 export function Timeline({
   events,
   nodes,
@@ -88,7 +88,7 @@ export function Timeline({
   );
 }
 
-/** What still lasts says for how long. */
+/** An event's description. Ongoing events show their duration so far. */
 function Happened({ event, nameOf }: { event: Happening; nameOf: NameOf }) {
   return <Said>{useByNow((now) => happened(event, nameOf, now))}</Said>;
 }

@@ -4,10 +4,10 @@ import { historyText } from "../text/history";
 
 type Series = Schemas["Series"];
 
-/** What the values of a curve are. */
+/** The unit of a series. */
 export type Unit = "rate" | "count" | "span" | "bytes";
 
-/** One line of a chart. */
+/** One chart series. */
 export interface Curve {
   readonly key: string;
   readonly label: string;
@@ -17,18 +17,18 @@ export interface Curve {
 
 const text = historyText.charts;
 
-/** Of more sinks than this only the table tells. */
+/** Maximum sinks charted. The rest appear only in the table. */
 export const SINKS_MAX = 4;
 
-/** When each step began, in seconds since 1970. */
+/** The start of each interval, in Unix seconds. */
 export function timesOf({ from_ms: fromMs, step_ms: stepMs, whole }: History): number[] {
   return whole.taken.map((_, at) => (fromMs + at * stepMs) / 1000);
 }
 
-/** So many steps are drawn at least. */
+/** Minimum number of intervals drawn. */
 const STEPS_MIN = 30;
 
-/** Leaves out the time before anything was known: what began this morning needs no empty month before it. */
+/** Trims the range before the first data point, so that a new workflow does not show an empty month. */
 export function begun(history: History): History {
   const known = history.whole.taken.findIndex((value) => value !== null);
   const steps = history.whole.taken.length;
@@ -47,22 +47,22 @@ export function begun(history: History): History {
   };
 }
 
-/** How many steps anybody knows something of. */
+/** The number of intervals with data. */
 export const knownSteps = (history: History) => history.whole.taken.filter((value) => value !== null).length;
 
-/** Counts of steps as messages a second; the last step may not be over. */
+/** Converts counts to messages per second. The last interval may be incomplete. */
 export function rates(history: History, counts: Series["taken"]): (number | null)[] {
   const { from_ms: fromMs, step_ms: stepMs, until_ms: untilMs } = history;
   return counts.map((count, at) => {
     const passedMs = Math.min(stepMs, untilMs - (fromMs + at * stepMs));
-    // Of a step that has hardly begun nobody can tell.
+    // An interval that has only just started has no meaningful rate.
     return count == null || passedMs < stepMs / 2 ? null : (count * 1000) / passedMs;
   });
 }
 
 const some = (values: Series["taken"]) => values.some((value) => value);
 
-/** The curves that have something to tell, and the words for those that were nothing at all. */
+/** The series that have data, and notes for those that are all zero. */
 export function curvesOf(
   history: History,
   nameOf: (at: string, id: string) => string,

@@ -2,7 +2,7 @@ import { bytes, count } from "../format/numbers";
 import { unitText } from "../text/units";
 import type { Unit } from "./curves";
 
-/** A time in milliseconds, as short as it stands at the lines of a chart. */
+/** Formats milliseconds compactly for an axis. */
 function brief(ms: number): string {
   if (ms === 0) return "0";
   if (ms < 1_000) return unitText.ms(ms.toFixed(ms < 10 ? 1 : 0));
@@ -11,7 +11,7 @@ function brief(ms: number): string {
   return unitText.h(Math.round(ms / 3_600_000));
 }
 
-/** What stands at the lines of a chart, and in its table. */
+/** Formats a value for a chart axis or table. */
 export function figure(value: number | null | undefined, unit: Unit): string {
   if (value == null) return "–";
   if (unit === "span") return brief(value);

@@ -1,16 +1,16 @@
 import { RANGES, type Range } from "../api/history";
 
-/** What an address says of the past that is looked at. */
+/** The history state in the URL. */
 export interface PastSearch {
-  /** How far back. */
+  /** The time range. */
   range?: Range;
-  /** The moment that somebody looks at, in milliseconds since 1970. */
+  /** The selected instant, in Unix milliseconds. */
   at?: number;
 }
 
 const isRange = (value: unknown): value is Range => typeof value === "string" && value in RANGES;
 
-/** Reads it from an address. What makes no sense is left out. */
+/** Parses the history state from the URL, ignoring invalid values. */
 export function pastSearch(search: Record<string, unknown>): PastSearch {
   const at = Number(search["at"]);
   return {

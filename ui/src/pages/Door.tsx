@@ -3,7 +3,7 @@ import { useEffect, type ReactNode } from "react";
 import { Brand } from "../app/Brand";
 import { text } from "../text/en";
 
-/** A page for those who are not logged in: one small form. */
+/** The layout for logged-out pages: one small form. */
 export function Door({ title, children }: { title: string; children: ReactNode }) {
   useEffect(() => {
     document.title = `${title} · ${text.product}`;

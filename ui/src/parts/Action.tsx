@@ -4,15 +4,15 @@ import { useMay } from "../app/session";
 import { text } from "../text/en";
 
 interface Action {
-  /** The operation without which it is of no use. */
+  /** The required API operation. */
   readonly operation: string;
-  /** The least role that has the operation. */
+  /** The minimum role for the operation. */
   readonly role?: string;
   readonly onClick: () => void;
   readonly children: ReactNode;
 }
 
-/** A button for an operation. Whoever may not use it reads which role it needs, and can still reach it by keyboard. */
+/** A button for an operation. Without permission it shows the required role and stays keyboard accessible. */
 export function ActionButton({
   operation,
   role = "Editor",
@@ -22,7 +22,7 @@ export function ActionButton({
 }: Omit<Action, "onClick"> &
   ButtonProps & { "aria-label"?: string; "aria-pressed"?: boolean } & (
     | { readonly onClick: () => void }
-    // The form around it is told.
+    // Submits the enclosing form.
     | { readonly type: "submit"; readonly onClick?: undefined }
   )) {
   const may = useMay()(operation);
@@ -42,10 +42,10 @@ export function ActionButton({
   );
 }
 
-/** The colour of an item by which something is lost: one that can be read on the ground of a menu. */
+/** The color of destructive menu items, readable on the menu background. */
 export const DANGER = "var(--mantine-color-red-text)";
 
-/** The same in a menu. */
+/** The menu item equivalent of `ActionButton`. */
 export function ActionItem({
   operation,
   role = "Editor",

@@ -4,7 +4,7 @@ import type { ReactNode } from "react";
 import { meQuery } from "../app/session";
 import { LinkAnchor } from "./LinkAnchor";
 
-/** An error's code, with the way to the page that says what to do; whoever is not logged in has no such pages. */
+/** An error code that links to its documentation. Logged-out users get no link. */
 export function CodeLink({ code, children }: { code: string; children?: ReactNode }) {
   const { data: me } = useQuery(meQuery);
   if (!me) return <Text size="xs">{code}</Text>;

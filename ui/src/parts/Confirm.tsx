@@ -6,15 +6,15 @@ import { Failure } from "./Failure";
 
 interface Props {
   title: string;
-  /** What happens: names, counts, consequence. */
+  /** Describes the action: names, counts and consequences. */
   children: ReactNode;
-  /** The word on the button that does it. */
+  /** The confirm button's label. */
   submit: string;
-  /** Something is lost or ends by it. */
+  /** Whether the action is destructive. */
   danger?: boolean;
-  /** What has to be typed first, where data would be lost. */
+  /** Text that must be typed to confirm data loss. */
   typed?: string | undefined;
-  /** What was asked for cannot be any more; the dialog says why. */
+  /** The action is no longer possible, and the dialog explains why. */
   blocked?: boolean;
   pending?: boolean;
   error?: unknown;
@@ -23,7 +23,7 @@ interface Props {
   onClose: () => void;
 }
 
-/** Asks before something is done. The focus is on Cancel; Enter obeys what has to be typed. */
+/** A confirmation dialog. Cancel has initial focus, and Enter cannot bypass the typed confirmation. */
 export function Confirm(props: Props) {
   const { title, children, submit, danger, typed, blocked, pending, error, size, onConfirm, onClose } = props;
   const [given, setGiven] = useState("");

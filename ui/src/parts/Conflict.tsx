@@ -4,7 +4,7 @@ import type { ReactNode } from "react";
 import { conflictText as text } from "../text/conflict";
 import type { Change } from "./changes";
 
-/** Says what somebody else has changed under an edit that is open, and asks which holds. Nothing is decided by itself. */
+/** Shows a concurrent change and asks how to resolve it. Nothing is resolved automatically. */
 export function Conflict({
   children,
   pending,
@@ -12,10 +12,10 @@ export function Conflict({
   onKeep,
   onTake,
 }: {
-  /** What they changed. */
+  /** The other user's changes. */
   children: ReactNode;
   pending: boolean;
-  /** Takes the changes of both. */
+  /** Merges both sets of changes. */
   onMerge?: () => void;
   onKeep: () => void;
   onTake: () => void;
@@ -43,7 +43,7 @@ export function Conflict({
   );
 }
 
-/** Values that somebody else has changed. */
+/** The values that another user changed. */
 export function ChangedValues({ changes }: { changes: readonly Change[] }) {
   if (changes.length === 0) return <Text size="sm">{text.none}</Text>;
   return (

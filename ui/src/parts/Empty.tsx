@@ -1,7 +1,7 @@
 import { Paper, Stack, Text, Title } from "@mantine/core";
 import type { ReactNode } from "react";
 
-/** Nothing is there: what would be, and the next thing to do. */
+/** An empty state with an explanation and a next action. */
 export function Empty({
   title,
   children,

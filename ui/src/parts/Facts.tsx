@@ -2,7 +2,7 @@ import { Text } from "@mantine/core";
 import { Fragment, type ReactNode } from "react";
 import classes from "./Facts.module.css";
 
-/** Names and values below each other. */
+/** A list of labels and values. */
 export function Facts({ facts }: { facts: readonly (readonly [string, ReactNode])[] }) {
   return (
     <dl className={classes["facts"]}>

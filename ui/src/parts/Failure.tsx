@@ -5,7 +5,7 @@ import { text } from "../text/en";
 import { CodeLink } from "./CodeLink";
 import { Said } from "./Said";
 
-/** What went wrong, in the words of the node: cause first, then where, then what to do. */
+/** A server error: cause first, then location, then remedy. */
 export function Failure({ error, retry }: { error: unknown; retry?: (() => void) | undefined }) {
   const problem = asProblem(error);
   if (problem.isDenied) {

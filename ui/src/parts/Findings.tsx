@@ -15,7 +15,7 @@ const LOOKS = {
 
 const WEIGHTS = ["fault", "warning", "note"] as const;
 
-/** What a server still needs, the worst first; each with the statement that mends it, ready to be copied. */
+/** Unmet server prerequisites, most severe first, each with a copyable statement that fixes it. */
 export function Findings({ findings }: { findings: readonly Finding[] }) {
   return WEIGHTS.map((weight) => {
     const found = findings.filter((finding) => finding.weight === weight);

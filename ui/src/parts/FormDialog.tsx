@@ -26,7 +26,7 @@ export function FormDialog({
       onClose={onClose}
       title={title}
       size={size}
-      // A click beside it must not lose what was typed.
+      // Clicking outside must not discard the input.
       closeOnClickOutside={false}
       closeButtonProps={{ "aria-label": text.action.close }}
     >

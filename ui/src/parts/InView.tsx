@@ -2,18 +2,18 @@ import { useDebouncedValue, useInViewport } from "@mantine/hooks";
 import { useIsFetching } from "@tanstack/react-query";
 import { useState, type ReactNode } from "react";
 
-/** So long it has to be in view; longer while answers are awaited, which may still push it out. */
+/** Required time in view. Longer while requests are pending, since their results may push it out of view. */
 const STAYS_MS = { calm: 100, filling: 2_000 };
 
 interface Props {
-  /** Room that is kept for it until then, in pixels. */
+  /** The space reserved until it renders, in pixels. */
   height: number;
-  /** Whether it was asked for, wherever it stands. */
+  /** Renders immediately, regardless of visibility. */
   isWanted?: boolean;
   children: ReactNode;
 }
 
-/** Draws something, and asks for what it needs, once somebody has come to where it stands. */
+/** Renders its children, and thereby loads their data, once scrolled into view. */
 export function InView({ height, isWanted = false, children }: Props) {
   const { ref, inViewport } = useInViewport<HTMLDivElement>();
   const isFilling = useIsFetching({ predicate: ({ state }) => state.data === undefined }) > 0;

@@ -5,5 +5,5 @@ import type { AnchorHTMLAttributes, Ref } from "react";
 type Props = AnchorProps &
   Omit<AnchorHTMLAttributes<HTMLAnchorElement>, keyof AnchorProps> & { ref?: Ref<HTMLAnchorElement> };
 
-/** A link within the application, whose address is checked. */
+/** A type-checked link within the application. */
 export const LinkAnchor = createLink((props: Props) => <Anchor {...props} />);

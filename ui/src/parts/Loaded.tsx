@@ -5,7 +5,7 @@ import { useState, type ReactNode } from "react";
 import { text } from "../text/en";
 import { Failure } from "./Failure";
 
-/** Shows what a question was answered with. What was there before stays, with the failure above it. */
+/** Renders a query's result. On error, previous data stays visible below the error. */
 export function Loaded<T>({
   query,
   children,
@@ -25,7 +25,7 @@ export function Loaded<T>({
   return query.error ? <Failure error={query.error} retry={retry} /> : <Loading />;
 }
 
-/** Grey shapes, after a moment: what comes at once does not flash. */
+/** A skeleton, shown after a delay so that fast responses do not flash. */
 export function Loading() {
   const [shown, setShown] = useState(false);
   useTimeout(() => setShown(true), 300, { autoInvoke: true });

@@ -4,7 +4,7 @@ import type { ReactNode } from "react";
 import { useMay } from "../app/session";
 import { text } from "../text/en";
 
-/** Shows what is inside to those who may use the operation, and says to all others which role it needs. */
+/** Renders its children if the user has permission, and otherwise shows the required role. */
 export function Needs({
   operation,
   role,

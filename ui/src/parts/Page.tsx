@@ -2,7 +2,7 @@ import { Group, Stack, Text, Title } from "@mantine/core";
 import { useEffect, type ReactNode } from "react";
 import { text } from "../text/en";
 
-/** A page: its heading, what can be done, and what it shows. */
+/** The page layout: heading, actions and content. */
 export function Page({
   title,
   also = "",
@@ -10,7 +10,7 @@ export function Page({
   children,
 }: {
   title: string;
-  /** What else it is called. */
+  /** A secondary name. */
   also?: string;
   actions?: ReactNode;
   children: ReactNode;

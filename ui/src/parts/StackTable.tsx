@@ -6,18 +6,15 @@ export interface Column<T> {
   readonly key: string;
   readonly label: string;
   readonly cell: (row: T) => ReactNode;
-  /** The label is only for those who listen: the cell says itself what it is. */
+  /** The header is for screen readers only, because the cell is self-explanatory. */
   readonly quiet?: boolean;
-  /** The cell says itself what it is, where its name does not stand above it. */
+  /** Omits the inline label in the stacked layout, because the cell is self-explanatory. */
   readonly plain?: boolean;
   readonly end?: boolean;
   readonly width?: number | string;
 }
 
-/**
- * A table whose rows become blocks where there is no room: the first column that has a name on top, the others
- * beside each other below it.
- */
+/** A responsive table. In narrow containers each row becomes a block, headed by the first labeled column. */
 export function StackTable<T>({
   label,
   rows,
@@ -29,7 +26,7 @@ export function StackTable<T>({
   rows: readonly T[];
   columns: readonly Column<T>[];
   rowKey: (row: T) => string;
-  /** What is opened below a row, over its whole width. */
+  /** Full-width content expanded below a row. */
   below?: (row: T) => ReactNode;
 }) {
   const main = columns.find((column) => !column.quiet)?.key;

@@ -3,7 +3,7 @@ import { memo } from "react";
 import { useByNow, useZone } from "../app/clock";
 import { absolute, ago } from "../format/time";
 
-/** How long ago something was; the time itself on hover, focus and copy. */
+/** A relative time. The absolute time is available on hover, focus and copy. */
 export const Ago = memo(function Ago({ ms }: { ms: number | string | null | undefined }) {
   const at = typeof ms === "string" ? Date.parse(ms) : ms;
   const said = useByNow((now) => (at == null ? undefined : ago(at, now)));
@@ -18,7 +18,7 @@ export const Ago = memo(function Ago({ ms }: { ms: number | string | null | unde
   );
 });
 
-/** The time with its zone. */
+/** An absolute time with its time zone. */
 export function At({ ms }: { ms: number | string | null | undefined }) {
   const zone = useZone((state) => state.zone);
   if (ms == null) return <Text span>–</Text>;

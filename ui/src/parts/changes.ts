@@ -1,11 +1,11 @@
-/** A value that somebody else has changed meanwhile. */
+/** A value that another user changed concurrently. */
 export interface Change {
   readonly what: string;
   readonly was: string;
   readonly is: string;
 }
 
-/** What differs between the version that an edit began with and the present one. */
+/** The differences between an edit's base version and the current version. */
 export function changesOf<T>(
   began: T,
   present: T,

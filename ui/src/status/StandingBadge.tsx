@@ -3,7 +3,7 @@ import { memo } from "react";
 import { LOOKS, type Standing } from "./states";
 import { WORDS } from "./verdict";
 
-/** A state as colour, shape and word. */
+/** A status badge with color, shape and text. */
 export const StandingBadge = memo(function StandingBadge({ standing }: { standing: Standing }) {
   const look = LOOKS[standing];
   return (

@@ -4,7 +4,7 @@ import { LinkAnchor } from "../parts/LinkAnchor";
 import { StandingBadge } from "./StandingBadge";
 import type { Standing } from "./states";
 
-/** How a workflow stands, and the way to it. */
+/** A workflow's status badge and link. */
 export const WorkflowName = memo(function WorkflowName({ id, standing }: { id: string; standing: Standing }) {
   return (
     <Group gap="xs" data-workflow={id}>

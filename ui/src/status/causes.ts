@@ -1,15 +1,15 @@
 import { blockedSinks, type Status } from "./states";
 
-/** What keeps a workflow from its work, and where. */
+/** An error that blocks a workflow, and its location. */
 export interface Cause {
   readonly at: "source" | "sink" | "workflow";
-  /** Which source or sink. */
+  /** The ID of the source or sink. */
   readonly id: string;
-  /** In the words of the other side, or of the node. */
+  /** The error from the external system or the node. */
   readonly reason: string;
-  /** The error's code, where it has one. */
+  /** The error code, if any. */
   readonly code?: string;
-  /** From the first failure on, until it succeeds again. */
+  /** The time of the first failure since the last success. */
   readonly sinceMs?: number;
   readonly latestMs?: number;
   readonly times?: number;
@@ -35,11 +35,11 @@ function of(at: Cause["at"], trouble: Trouble): Cause {
   };
 }
 
-/** Names what keeps a workflow from its work, the source first: without it nothing comes. */
+/** Lists the errors that block a workflow. The source comes first, since everything depends on it. */
 export function causes(status: Status): Cause[] {
   const { source, state, workflow: id } = status;
   if (state === "failed") {
-    // One that never began has no epoch.
+    // A workflow that never started has no epoch.
     const code = status.epoch == null ? "HMD-0011" : "HMD-0010";
     return [{ at: "workflow", id, reason: status.reason ?? "", code, latestMs: status.at_ms }];
   }

@@ -1,26 +1,26 @@
 import { LOOKS, STALE_MS, troubled, type Standing, type Status } from "./states";
 
-/** How a source or sink does in one of the workflows that use it. */
+/** The status of a source or sink in one workflow. */
 export interface Use {
   readonly workflow: string;
   readonly standing: Standing;
-  /** What the other side says, where it does not work. */
+  /** The error from the external system, if it is failing. */
   readonly reason?: string;
-  /** Since when that is so. */
+  /** When the error started. */
   readonly sinceMs?: number;
-  /** Messages that wait for a sink. */
+  /** A sink's backlog. */
   readonly waiting?: number;
 }
 
 type End = NonNullable<Status["source"]> | Status["sinks"][number];
 
-/** How one end of a workflow does. */
+/** The status of one source or sink of a workflow. */
 export function doingOf({ workflow, state, at_ms: atMs }: Status, end: End, nowMs: number): Use {
   const waiting = "backlog" in end ? { waiting: end.backlog } : {};
   if (state === "stopped" || state === "completed") return { workflow, standing: state, ...waiting };
   if (state === "unknown" || nowMs - atMs > STALE_MS) return { workflow, standing: "unknown", ...waiting };
   if ("paused" in end && end.paused) return { workflow, standing: "waiting", ...waiting };
-  // What has failed runs no more, and not because of this end unless it says so.
+  // A failed workflow is not running, but this source or sink is the cause only if it reports an error.
   if (end.blocked == null)
     return { workflow, standing: state === "failed" ? "stopped" : "running", ...waiting };
   const sinceMs = end.blocked_since_ms;
@@ -28,7 +28,7 @@ export function doingOf({ workflow, state, at_ms: atMs }: Status, end: End, nowM
   return { workflow, standing: troubled(sinceMs, nowMs), reason: end.blocked, ...since, ...waiting };
 }
 
-/** How all sources, or all sinks, do in the workflows that use them, by their ids; what needs a person comes first. */
+/** The statuses of all sources or sinks in their workflows, by ID, most urgent first. */
 export function usesOf(
   side: "sources" | "sinks",
   statuses: Iterable<Status>,

@@ -4,8 +4,8 @@ export type Status = Schemas["WorkflowStatus"];
 export type State = Schemas["WorkflowState"];
 
 /**
- * How a workflow stands, as people are told. Colour, shape and word always go together: no state is told by its colour
- * alone.
+ * A workflow's health as shown to users. It always has a color, a shape and a label, and is never conveyed by
+ * color alone.
  */
 export type Standing =
   | "running"
@@ -21,17 +21,17 @@ export type Standing =
   | "unknown";
 
 export interface Look {
-  /** One character; what screen readers hear is the word. */
+  /** A single character. Screen readers announce the label instead. */
   readonly shape: string;
-  /** A colour of the theme. */
+  /** A theme color. */
   readonly color: string;
-  /** Filled, or an outline only. */
+  /** Filled or outlined. */
   readonly filled: boolean;
-  /** The higher, the more it needs a person. */
+  /** Higher values need attention sooner. */
   readonly urgency: number;
 }
 
-/** The one table of what states look like. */
+/** The appearance of every state. */
 export const LOOKS: Readonly<Record<Standing, Look>> = {
   failed: { shape: "✕", color: "red", filled: true, urgency: 9 },
   stalled: { shape: "◆", color: "red", filled: false, urgency: 8 },
@@ -46,42 +46,42 @@ export const LOOKS: Readonly<Record<Standing, Look>> = {
   stopped: { shape: "■", color: "gray", filled: false, urgency: 0 },
 };
 
-/** Beyond this age nobody can say how things are. */
+/** A status older than this is treated as unknown. */
 export const STALE_MS = 10_000;
 
-/** Without a message for so long a workflow that is in order is idle. */
+/** A healthy workflow is idle after this long without messages. */
 export const IDLE_MS = 60_000;
 
-/** What has failed for less than this may be better before anybody has read of it. */
+/** Failures shorter than this are shown as retrying, since they may be transient. */
 export const RETRY_MS = 5_000;
 
-/** What a verdict is made from. */
+/** The input for determining a workflow's health. */
 export interface Seen {
-  /** Whether it is to run. */
+  /** Whether the workflow is enabled. */
   readonly active: boolean;
   readonly status: Status | null | undefined;
   readonly nowMs: number;
-  /** What people call a source or sink; without it, its id stands in the sentence. */
+  /** Resolves source and sink names. Without it, IDs are shown. */
   readonly nameOf?: (at: string, id: string) => string;
 }
 
-/** Sinks that say why they do not write. */
+/** The sinks that report an error. */
 export function blockedSinks(status: Status): Status["sinks"] {
   return status.sinks.filter((sink) => sink.blocked != null);
 }
 
-/** Messages that the slowest sink has before it; `undefined` where no sink has said anything. */
+/** The slowest sink's backlog; `undefined` if no sink has reported. */
 export function waitingMessages(status: Status): number | undefined {
   if (status.sinks.length === 0) return undefined;
   return status.sinks.reduce((most, sink) => Math.max(most, sink.backlog), 0);
 }
 
-/** How what fails stands: it is tried again, or it has held things up for a while. */
+/** Whether a failure counts as retrying or stalled, based on its duration. */
 export function troubled(sinceMs: number | undefined, nowMs: number): Standing {
   return sinceMs !== undefined && nowMs - sinceMs < RETRY_MS ? "retrying" : "stalled";
 }
 
-/** Says how a workflow stands. */
+/** Determines a workflow's health. */
 export function standing({ active, status, nowMs }: Seen): Standing {
   if (!status) return active ? "waiting" : "stopped";
   if (status.state === "failed") return "failed";
@@ -95,14 +95,14 @@ export function standing({ active, status, nowMs }: Seen): Standing {
     const since = blocked.map((sink) => sink.blocked_since_ms ?? 0);
     return troubled(Math.max(...since), nowMs);
   }
-  // Without its source nothing comes in, whatever is still on the way.
+  // If the source is failing, nothing is ingested, even if messages are still in flight.
   if (source?.blocked != null) return troubled(source.blocked_since_ms, nowMs);
   if (blocked.length > 0) return "retrying";
   if (status.state === "probing") return status.reason ? "retrying" : "starting";
   if (status.state === "draining") return "starting";
-  // Somebody holds it up on purpose.
+  // A user has paused a sink.
   if (status.sinks.some((sink) => sink.paused)) return "waiting";
-  // A node that has something to say of a workflow that runs: it waits for room on the disk.
+  // A running workflow with a reason is waiting for disk space.
   if (status.reason != null) return "waiting";
   const newest = source?.newest_ms;
   if (waitingMessages(status) === 0 && newest != null && nowMs - newest > IDLE_MS) return "idle";

@@ -3,30 +3,33 @@ import { verdictText as text } from "../text/verdict";
 import { causes } from "./causes";
 import { standing, waitingMessages, type Seen, type Standing, type Status } from "./states";
 
-/** One sentence about a workflow, for somebody who was just woken up. */
+/** A one-line status summary of a workflow, for whoever is on call. */
 export interface Verdict {
   readonly standing: Standing;
-  /** The first words: what it does. */
+  /** The status label. */
   readonly word: string;
-  /** The rest of the sentence: why, how much waits, and what is certain. */
+  /** The cause, the backlog, and what is known to be safe. */
   readonly detail: string;
 }
 
 export const WORDS: Readonly<Record<Standing, string>> = text.word;
 
-/** Makes the sentence from what the node says: source head, log end, sink cursors. Nothing in it is inferred from a later step. */
+/**
+ * Builds the summary from the reported source head, log end and sink cursors. Nothing is inferred from a
+ * later step.
+ */
 export function verdict(seen: Seen): Verdict {
   const kind = standing(seen);
   return { standing: kind, word: WORDS[kind], detail: detail(kind, seen) };
 }
 
-/** What is certain of messages that are not delivered yet; nothing where no sink has said how far it is. */
+/** Describes the backlog. Empty if no sink has reported its cursor. */
 function kept(status: Status | null | undefined): string[] {
   const waiting = status ? waitingMessages(status) : undefined;
   return waiting === undefined ? [] : [text.waiting(waiting)];
 }
 
-/** Who is in trouble, for how long, and what the other side says. */
+/** Describes the failing source or sink, the duration and the error. */
 function trouble(status: Status, { nowMs, nameOf }: Seen): string | undefined {
   const [first, ...others] = causes(status);
   if (!first) return status.reason ?? undefined;
@@ -37,13 +40,13 @@ function trouble(status: Status, { nowMs, nameOf }: Seen): string | undefined {
   return text.trouble(first.at, who, others.length, lasts, first.reason);
 }
 
-/** Which sinks somebody has paused. */
+/** Describes the paused sinks. */
 function held({ status, nameOf }: Seen): string {
   const paused = status?.sinks.filter((sink) => sink.paused) ?? [];
   return text.paused(paused.map(({ id }) => nameOf?.("sink", id) ?? id));
 }
 
-/** The sentence, and what it must not hide: dead letters are not delivered, whatever else is in order. */
+/** Appends the dead letter count, which a healthy status must not hide. */
 function butDead(said: string, status: Status | null | undefined): string {
   const dead = status?.dead_letters ?? 0;
   return dead === 0 ? said : text.butDead(said, dead);

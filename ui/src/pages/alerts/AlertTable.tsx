@@ -10,7 +10,7 @@ import { StackTable, type Column } from "../../parts/StackTable";
 import { Ago, At } from "../../parts/Time";
 import { alertsText as words } from "../../text/alerts";
 
-/** Kinds that are about a node; all others are about a workflow. */
+/** Node-level alert kinds. All others refer to a workflow. */
 const OF_NODES: readonly Alert["kind"][] = ["disk", "quota", "node_gone", "certificate"];
 
 export function AlertTable({ alerts }: { alerts: readonly Alert[] }) {

@@ -7,7 +7,7 @@ import { alertsText } from "../../text/alerts";
 import { AlertTable } from "./AlertTable";
 import { Notices } from "./Notices";
 
-/** What needs a person, and what people were told of it. */
+/** Active alerts and notification history. */
 export function AlertsPage() {
   const query = useQuery(alertsQuery);
   return (

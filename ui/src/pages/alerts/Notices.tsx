@@ -10,7 +10,7 @@ import { alertsText } from "../../text/alerts";
 const words = alertsText.notices;
 const COLOURS = { waits: "yellow", sent: "teal", given_up: "red" } as const;
 
-/** What was told, and whether it has arrived. */
+/** Sent notifications and their delivery status. */
 export function Notices() {
   const query = useQuery(noticesQuery);
   return (

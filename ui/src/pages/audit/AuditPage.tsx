@@ -17,7 +17,7 @@ import { Entries } from "./Entries";
 import { Filter } from "./Filter";
 import { filterOf, type AuditSearch } from "./search";
 
-/** Who has done what, newest first. */
+/** The audit log, newest first. */
 export function AuditPage() {
   const may = useMay();
   if (may("listAudit")) return <Journal />;

@@ -38,7 +38,7 @@ const IS: Column<Change> = {
   cell: (change) => <Value json={change.is} sign="+" />,
 };
 
-/** What was before and after, place by place; then what else the entry says. */
+/** An entry's changed fields, followed by its other details. */
 export function DetailsView({ details }: { details: Details }) {
   const { changed, hasBefore, hasAfter, others } = details;
   const isBoth = hasBefore && hasAfter;

@@ -10,7 +10,7 @@ import { DetailsView } from "./DetailsView";
 
 const keyOf = (entry: AuditEntry) => String(entry.sequence);
 
-/** Entries; details open below theirs. Who, what and on what narrow the journal when they are clicked. */
+/** Audit log entries with expandable details. Clicking a user, action or resource filters by it. */
 export function Entries({ entries }: { entries: readonly AuditEntry[] }) {
   const [opened, setOpened] = useState<ReadonlySet<string>>(new Set());
   const toggle = (key: string) => {
@@ -105,7 +105,7 @@ export function Entries({ entries }: { entries: readonly AuditEntry[] }) {
   );
 }
 
-/** Opens what else an entry says, if it says anything. */
+/** Expands an entry's details, if it has any. */
 function Opener(props: { entry: AuditEntry; open: boolean; onClick: (key: string) => void }) {
   const { entry, open, onClick } = props;
   const { hasBefore, hasAfter, others } = detailsOf(entry.details);

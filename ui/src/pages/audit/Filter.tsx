@@ -19,7 +19,7 @@ function draft(search: AuditSearch, zone: Zone): Record<Name, string> {
   return { user, action, kind, id, from: time(from), until: time(until) };
 }
 
-/** Narrows the journal. What is typed holds when it is applied, so that half a name is not asked for. */
+/** Audit log filters. They take effect on Apply, so that partial names are not queried. */
 export function Filter({ search, go }: { search: AuditSearch; go: (search: AuditSearch) => void }) {
   const zone = useZone((state) => state.zone);
   const [typed, setTyped] = useState(() => draft(search, zone));

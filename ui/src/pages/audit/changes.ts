@@ -1,6 +1,6 @@
 import { changes, members, written, type Change } from "../../format/changes";
 
-/** The details of an entry: what was before and after, and what else is said. */
+/** An entry's details: changed fields and everything else. */
 export interface Details {
   readonly changed: readonly Change[];
   readonly hasBefore: boolean;
@@ -9,7 +9,7 @@ export interface Details {
   readonly address: string | undefined;
 }
 
-/** Sorts the details of an entry. `NAME_before` beside `NAME` is a change too. */
+/** Splits an entry's details. A `NAME_before` and `NAME` pair also counts as a change. */
 export function detailsOf(details: unknown): Details {
   const all = members(details) ?? {};
   const { before, after, address } = all;

@@ -1,7 +1,7 @@
 import type { AuditFilter } from "../../api/audit";
 import { said } from "../../app/address";
 
-/** What the address of the page says; times in milliseconds since 1970. */
+/** The page's URL state. Times are Unix milliseconds. */
 export interface AuditSearch {
   readonly user?: string;
   readonly action?: string;
@@ -11,7 +11,7 @@ export interface AuditSearch {
   readonly until?: number;
 }
 
-/** Takes over what makes sense of an address. */
+/** Parses the URL state, ignoring invalid values. */
 export function auditSearch(search: Record<string, unknown>): AuditSearch {
   const time = (name: "from" | "until") => {
     const ms = search[name];
@@ -27,7 +27,7 @@ export function auditSearch(search: Record<string, unknown>): AuditSearch {
   };
 }
 
-/** The same as the node is asked. */
+/** Converts the URL state to an API filter. */
 export function filterOf(search: AuditSearch): AuditFilter {
   const { user, action, kind, id, from, until } = search;
   return {

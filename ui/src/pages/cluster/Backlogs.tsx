@@ -30,7 +30,7 @@ function Standing({ backlog }: { backlog: Backlog }) {
   );
 }
 
-/** What waits on disks; stranded streams first, since they need a person. */
+/** Backlogs on disk. Orphaned streams come first, because they need attention. */
 export function Backlogs({ backlogs }: { backlogs: readonly Backlog[] }) {
   const [losing, setLosing] = useState<Backlog>();
   if (backlogs.length === 0) return <Empty title={words.noBacklogs}>{words.noBacklogsHint}</Empty>;
@@ -97,7 +97,7 @@ export function Backlogs({ backlogs }: { backlogs: readonly Backlog[] }) {
   );
 }
 
-/** Asks for a reason and for the workflow's name: what is declared lost never comes back. */
+/** Requires a reason and the workflow's name, because declaring a stream lost is irreversible. */
 function Lose({ backlog, onClose }: { backlog: Backlog; onClose: () => void }) {
   const client = useQueryClient();
   const [reason, setReason] = useState("");

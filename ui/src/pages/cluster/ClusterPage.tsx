@@ -16,13 +16,13 @@ import { useSilent } from "./useSilent";
 import { Workers } from "./Workers";
 import { quorum } from "./words";
 
-/** The nodes, what each of them holds, and how much more may be lost. */
+/** Cluster nodes, their leases and backlogs, and the remaining fault tolerance. */
 export function ClusterPage() {
   const cluster = useQuery(clusterQuery);
   const workers = useQuery(workersQuery);
   const backlogs = useQuery(backlogsQuery);
   const isSilent = useSilent(cluster.dataUpdatedAt);
-  // Said once for the page: each part would say the same.
+  // The page reports the error once, instead of in every section.
   const quiet = <T,>(query: T & { data: unknown; error: unknown }): T =>
     isSilent && query.data !== undefined ? { ...query, error: null } : query;
   return (
@@ -80,7 +80,7 @@ function Silent({ sinceMs }: { sinceMs: number }) {
 
 function Quorum({ cluster }: { cluster: Cluster }) {
   const known = [
-    // A store without terms has no leader either.
+    // A store without terms has no leader.
     ...(cluster.term == null ? [] : [words.leader(cluster.leader), words.term(cluster.term)]),
     words.askedOf(cluster.node),
   ].join(" ");

@@ -12,7 +12,7 @@ import { cluster as words } from "../../text/cluster";
 
 type Workflow = Schemas["WorkflowView"];
 
-/** So many leases are on a page. */
+/** Leases per page. */
 const PAGE = 50;
 
 const COLUMNS: readonly Column<Workflow>[] = [
@@ -38,7 +38,7 @@ interface Props {
   quiet: <T>(query: T & { data: unknown; error: unknown }) => T;
 }
 
-/** Which node holds which workflow, and until when unless it renews. */
+/** Each workflow's owner and lease expiry. */
 export function Leases({ quiet }: Props) {
   const { leases: page = 1 } = useSearch({ from: "/inside/cluster" });
   const navigate = useNavigate();

@@ -14,7 +14,7 @@ import { isGroup, messagesOf } from "./words";
 
 interface Props {
   cluster: Cluster;
-  /** When the answer came, from which ages count. */
+  /** When the response arrived. Ages are relative to it. */
   heardAtMs: number;
   backlogs: readonly Backlog[] | undefined;
 }
@@ -23,7 +23,7 @@ type Asked = { member: Member; what: "lead" | "remove" };
 
 const ROLE_COLORS: Readonly<Record<string, string>> = { leader: "teal", candidate: "yellow" };
 
-/** The members, with what an administrator can do to them. */
+/** Cluster members and their administrative actions. */
 export function Nodes({ cluster, heardAtMs, backlogs }: Props) {
   const [asked, setAsked] = useState<Asked>();
   if (cluster.members.length === 0) return <Empty title={words.noNodes} />;
@@ -106,7 +106,7 @@ export function Nodes({ cluster, heardAtMs, backlogs }: Props) {
       <StackTable
         label={words.nodes}
         rows={cluster.members}
-        // The only node neither hands over nor leaves.
+        // A single node can neither transfer leadership nor be removed.
         columns={isGroup(cluster) && cluster.members.length > 1 ? [...columns, actions] : columns}
         rowKey={(member) => member.id}
       />

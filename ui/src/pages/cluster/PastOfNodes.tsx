@@ -5,7 +5,7 @@ import { without } from "../../app/address";
 import { Past } from "../../history/Past";
 import { cluster as words } from "../../text/cluster";
 
-/** What all nodes have done together, or one of them. */
+/** Metrics for the whole cluster or one node. */
 export function PastOfNodes({ members }: { members: readonly Member[] }) {
   const { node } = useSearch({ from: "/inside/cluster" });
   const navigate = useNavigate({ from: "/cluster" });

@@ -3,7 +3,7 @@ import { bytes } from "../../format/numbers";
 import { isTight, taken, type Disk } from "../../status/disk";
 import { cluster as words } from "../../text/cluster";
 
-/** How much of a node's disk is free, in words; the bar says the same to the eye. */
+/** A node's free disk space, as text and as a bar. */
 export function Room({ disk }: { disk: Disk | null | undefined }) {
   if (disk == null) return "–";
   const tight = isTight(disk);

@@ -35,7 +35,7 @@ function State({ worker }: { worker: Worker }) {
   });
 }
 
-/** Those who run workflows. Draining can be taken back, so nothing is asked before. */
+/** The nodes that run workflows. Draining is reversible, so it needs no confirmation. */
 export function Workers({ workers }: { workers: readonly Worker[] }) {
   const client = useQueryClient();
   const change = useMutation({

@@ -1,15 +1,15 @@
 import { said } from "../../app/address";
 import { pastSearch, type PastSearch } from "../../history/range";
 
-/** What the address of the page says. */
+/** The page's URL state. */
 export interface ClusterSearch extends PastSearch {
-  /** Page of the leases; the first is left out. */
+  /** The leases page number. Omitted for the first page. */
   readonly leases?: number;
-  /** The node whose past is looked at; without one it is that of all. */
+  /** The node whose history is shown. Unset means all nodes. */
   readonly node?: string;
 }
 
-/** Takes over what makes sense of an address. */
+/** Parses the URL state, ignoring invalid values. */
 export function clusterSearch(search: Record<string, unknown>): ClusterSearch {
   const leases = Number(search["leases"]);
   return {

@@ -1,15 +1,15 @@
 import { useDocumentVisibility } from "@mantine/hooks";
 import { useEffect, useState } from "react";
 
-/** So long after its last answer the page says that the node is silent: below three seconds, with room to draw it. */
+/** Time without a response before the node is reported unresponsive: three seconds, minus time to render. */
 export const SILENT_MS = 2_600;
 
-/** Whether the node has not answered for too long while the page was looked at. */
+/** Whether the node has been unresponsive for too long while the page was visible. */
 export function useSilent(answeredAtMs: number): boolean {
   const isVisible = useDocumentVisibility() === "visible";
   const [silentFor, setSilentFor] = useState<number>();
   useEffect(() => {
-    // Nobody asks while nobody looks, so the time counts from when the page is looked at.
+    // Polling pauses while the page is hidden, so count from when it becomes visible.
     if (!isVisible || answeredAtMs === 0) return;
     const timer = setTimeout(() => setSilentFor(answeredAtMs), SILENT_MS);
     return () => clearTimeout(timer);

@@ -3,7 +3,7 @@ import { grouped } from "../../format/numbers";
 import { cluster as words } from "../../text/cluster";
 import { isHeard } from "../dashboard/quorum";
 
-/** Says in words how many losses the cluster survives, or that its quorum is lost. */
+/** Describes the cluster's fault tolerance or loss of quorum. */
 export function quorum(cluster: Cluster): string {
   if (cluster.term == null) return words.noQuorum;
   const voters = cluster.members.filter((member) => member.voter).length;
@@ -12,18 +12,18 @@ export function quorum(cluster: Cluster): string {
   return voters === 1 ? words.single : words.survives(cluster.survives, voters);
 }
 
-/** Whether the nodes keep the store themselves, so that one can be made leader or taken out. */
+/** Whether the nodes host the store themselves, which enables leadership transfer and removal. */
 export function isGroup(cluster: Cluster): boolean {
   return cluster.term != null;
 }
 
-/** How a stream stands. */
+/** A stream's state. */
 export function standingOf(backlog: Backlog): "barred" | "stranded" | "inUse" {
   if (backlog.barred) return "barred";
   return backlog.stranded ? "stranded" : "inUse";
 }
 
-/** All messages of some streams; a number that nobody knows makes the sum a lower bound. */
+/** The total messages in some streams. If a count is unknown, the total is a lower bound. */
 export function messagesOf(backlogs: readonly Backlog[]): string {
   const known = backlogs.flatMap((backlog) => backlog.messages ?? []);
   if (known.length === 0 && backlogs.length > 0) return "–";
@@ -33,7 +33,7 @@ export function messagesOf(backlogs: readonly Backlog[]): string {
 
 const ORDER = { stranded: 0, inUse: 1, barred: 2 } as const;
 
-/** Those that need a person first. */
+/** Sorts streams that need attention first. */
 export function byNeed(backlogs: readonly Backlog[]): Backlog[] {
   return [...backlogs].sort(
     (a, b) =>

@@ -16,7 +16,7 @@ import { deliveryOf } from "./delivery";
 import { Found, lookedAt } from "./Found";
 import { useReferences } from "./references";
 
-/** The fields of a source or sink: its names, then what its connector's schema says. */
+/** The form for a source or sink: name and ID, then the connector's schema fields. */
 export function ConnectionForm({
   side,
   connector,
@@ -101,7 +101,7 @@ export function ConnectionForm({
   );
 }
 
-/** How messages get into the log or to a sink; open where something of it is set or wrong. */
+/** Delivery settings. Expanded if any is set or invalid. */
 function Delivery({
   schema,
   hint,

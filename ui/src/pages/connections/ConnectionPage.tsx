@@ -18,7 +18,7 @@ import { Uses } from "./Doing";
 import { EditConnection } from "./EditConnection";
 import { SendToSource } from "./SendToSource";
 
-/** One source or sink. */
+/** The detail page of a source or sink. */
 export function ConnectionPage({ side, id }: { side: Side; id: string }) {
   const query = useQuery(connectionQuery(side, id));
   const title = query.data ? namesOf(query.data.document).title : id;

@@ -27,7 +27,7 @@ import { text as base } from "../../text/en";
 import { DEEDS } from "./deeds";
 import { Doing } from "./Doing";
 
-/** All sources, or all sinks. */
+/** The list of sources or sinks. */
 export function ConnectionsPage({ side, search }: { side: Side; search: NarrowSearch }) {
   const words = text.side[side];
   const query = useQuery(connectionsQuery(side, pageOf(search)));
@@ -89,7 +89,7 @@ const idOf = (row: Connection) => row.id;
 interface RowsProps {
   side: Side;
   rows: readonly Connection[];
-  /** What the list is narrowed to. */
+  /** The active filters. */
   within: NarrowSearch;
   picked: Picked;
   pick: (picked: Picked) => void;

@@ -9,7 +9,7 @@ import { connectionText } from "../../text/connections";
 
 const text = connectionText.use;
 
-/** How a source or sink does where it does worst; nothing of one that no workflow uses. */
+/** The worst status of a source or sink across its workflows. Renders nothing if it is unused. */
 export function Doing({ uses }: { uses: readonly Use[] | undefined }) {
   const [worst] = uses ?? [];
   if (!uses || !worst) return "–";
@@ -29,7 +29,7 @@ export function Doing({ uses }: { uses: readonly Use[] | undefined }) {
   );
 }
 
-/** What the other side says, since when, and what waits for it. */
+/** The error, its duration and the backlog. */
 function Trouble({ use: { reason, sinceMs, waiting } }: { use: Use }) {
   const now = useNow();
   if (reason === undefined) return null;
@@ -45,7 +45,7 @@ function Trouble({ use: { reason, sinceMs, waiting } }: { use: Use }) {
   );
 }
 
-/** The workflows that use a source or sink, each with how it does there. */
+/** The workflows that use a source or sink, with its status in each. */
 export function Uses({ workflows, uses }: { workflows: readonly string[]; uses: readonly Use[] }) {
   const rank = (workflow: string) => {
     const at = uses.findIndex((use) => use.workflow === workflow);

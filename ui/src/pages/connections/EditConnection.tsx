@@ -24,7 +24,7 @@ import { connectionText as text } from "../../text/connections";
 import { ConnectionForm } from "./ConnectionForm";
 import { SavedForm, Trying, useTrying } from "./Trying";
 
-/** Changes a source or sink, and tries it. The edit belongs to the version that it began with (D2). */
+/** Edits and tests a source or sink. The edit is tied to the version that it started from (D2). */
 export function EditConnection({ side, id, held }: { side: Side; id: string; held: HeldConnection }) {
   const may = useMay();
   const client = useQueryClient();

@@ -7,13 +7,13 @@ import { Keys } from "../../forms/Keys";
 import { member, parseExact, printExact, scalar, type JsonObject } from "../../format/exact";
 import { connectionText as text } from "../../text/connections";
 
-/** Somebody who has typed nothing for so long wants to know. */
+/** Debounce delay before probing. */
 const PAUSE_MS = 400;
 
-/** The key that names what a kind of source looks at before it reads: to look costs and changes nothing. */
+/** The key that names the input of each source type whose probe is cheap and has no side effects. */
 const NAMED_BY: Readonly<Record<string, string>> = { file: "local_path" };
 
-/** The field below which is told what a source has found; nothing for kinds that do not look. */
+/** The field below which probe results are shown; `undefined` for types that are not probed. */
 export function lookedAt(side: Side, value: JsonObject): string | undefined {
   const key = side === "sources" ? NAMED_BY[scalar(member(value, "type"))] : undefined;
   return key !== undefined && scalar(member(member(value, "config"), key)) !== ""
@@ -21,7 +21,7 @@ export function lookedAt(side: Side, value: JsonObject): string | undefined {
     : undefined;
 }
 
-/** What the node finds where the source would read, as it is typed. */
+/** Shows what the node detects at the source's location as the user types. */
 export function Found({ value }: { value: JsonObject }) {
   const may = useMay()(OPERATIONS.sources.test);
   const [asked] = useDebouncedValue(printExact(value), PAUSE_MS);

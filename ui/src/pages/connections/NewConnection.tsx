@@ -11,7 +11,7 @@ import { connectionText as text } from "../../text/connections";
 import { ConnectionForm } from "./ConnectionForm";
 import { SavedForm, Trying, useTrying } from "./Trying";
 
-/** Makes a source or sink of one kind, and tries it before. */
+/** Creates a source or sink of one type, with an optional connection test. */
 export function NewConnection({
   side,
   connector,

@@ -8,7 +8,7 @@ import { Said } from "../../parts/Said";
 import { connectionText as text } from "../../text/connections";
 import { NewConnection } from "./NewConnection";
 
-/** Makes a source or sink: first which kind, then its fields. */
+/** Creates a source or sink: select a connector, then fill in its fields. */
 export function NewConnectionPage({ side, type }: { side: Side; type: string | undefined }) {
   const query = useQuery(connectorsQuery);
   const navigate = useNavigate();

@@ -6,7 +6,7 @@ import type { JsonObject } from "../../format/exact";
 import { Send } from "../workflow/Entry";
 import { entryPoint, type EntryPoint } from "../workflow/entry-point";
 
-/** Where messages go in, for a source that is pushed to and that a workflow reads. */
+/** The endpoint of a push source that a workflow uses. */
 export function SendToSource({ id, document }: { id: string; document: JsonObject }) {
   const { data: [workflow] = [] } = useQuery(usersQuery("sources", id));
   const entry = entryPoint(document);

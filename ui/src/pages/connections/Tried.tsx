@@ -9,7 +9,7 @@ import { unitText } from "../../text/units";
 
 const text = connectionText.test;
 
-/** What came of a test: the step that failed, and why. */
+/** A connection test result, with the failed step and its cause. */
 export function Tried({ probe }: { probe: Probe }) {
   const took = unitText.ms(count(probe.took_ms));
   return (

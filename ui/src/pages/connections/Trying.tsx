@@ -20,14 +20,14 @@ interface Save {
   readonly reset: () => void;
 }
 
-/** Tries a source or sink before it is saved. What is wrong was said by the latest of the two, saving or trying. */
+/** Tests a source or sink before saving. Errors come from the more recent of the save and the test. */
 export function useTrying(side: Side, value: JsonObject, save: Save) {
   const test = useMutation({ mutationFn: () => testConnection(side, value) });
   const failed = save.error ?? test.error;
   return { side, save, test, failed, problems: failed ? placed(asProblem(failed).at) : [] };
 }
 
-/** A form that is saved by its button, and by Enter in any of its fields. */
+/** A form that is saved by its button or by Enter in any field. */
 export function SavedForm({
   trying,
   saves,
@@ -59,15 +59,15 @@ export function SavedForm({
 
 interface Props {
   trying: ReturnType<typeof useTrying>;
-  /** What saving is to the node. */
+  /** The API operation used to save. */
   saves: "create" | "update";
-  /** The refusal is told elsewhere. */
+  /** The error is shown elsewhere. */
   isTold?: boolean;
-  /** What else can be done. */
+  /** Additional actions. */
   children?: ReactNode;
 }
 
-/** What came of saving and trying, and the buttons for both. */
+/** The save and test buttons, and their results. */
 export function Trying({ trying, saves, isTold = false, children }: Props) {
   const { side, save, test, failed, problems } = trying;
   return (

@@ -13,7 +13,7 @@ const tested = (side: Side, id: string) =>
     return ok ? DONE : failed(why ? `${step}: ${why}` : step);
   });
 
-/** The node refuses to delete one that a workflow names. */
+/** The server rejects deleting one that a workflow uses. */
 const deleted = (side: Side, id: string) =>
   attempt(
     async () => {
@@ -40,5 +40,5 @@ const deedsOf = (side: Side): readonly Deed[] => [
   },
 ];
 
-/** What can be done with many sources or sinks at once. */
+/** Bulk actions for sources and sinks. */
 export const DEEDS = { sources: deedsOf("sources"), sinks: deedsOf("sinks") } as const;

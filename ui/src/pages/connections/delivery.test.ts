@@ -7,7 +7,7 @@ import { deliveryOf } from "./delivery";
 
 const MANUAL = readFileSync("../docs/workflows.md", "utf8");
 
-/** Keys as the manual writes them, `batch.messages`, each with its default. */
+/** Keys in the manual's notation (`batch.messages`), with their defaults. */
 function defaults(schema: Schema | undefined, before = ""): [string, string][] {
   return Object.entries(schema?.properties ?? {}).flatMap(([name, each]) =>
     each.properties

@@ -3,13 +3,13 @@ import type { Schema } from "../../forms/schema";
 import { member, type Json } from "../../format/exact";
 import { deliveryText as text } from "../../text/delivery";
 
-/** The size of batches where neither a document nor the connector says anything. */
+/** The batch size if neither the document nor the connector sets one. */
 const BATCH = { messages: 500, bytes: 1_048_576 } as const;
 
-/** What stands beside `config` of a source or sink; nothing where its kind has no use for any of it. */
+/** The schema of the settings outside `config`; `undefined` if none applies to the connector. */
 export function deliveryOf(side: Side, connector: Connector | undefined): Schema | undefined {
   if (side === "sinks") return ofSinks(connector);
-  // Who pushes a message that is too large is told so, and keeps it.
+  // A push source rejects an oversized message, so the sender keeps it.
   return member(connector?.promises as Json | undefined, "push") === true ? undefined : OF_SOURCES;
 }
 
@@ -30,7 +30,7 @@ const OF_SOURCES: Schema = {
   },
 };
 
-/** It is of the document's format, but some kinds have batches of their own size. */
+/** The schema is the same for all sinks, but some connectors have their own default batch size. */
 function ofSinks(connector: Connector | undefined): Schema {
   const own = member(connector?.promises as Json | undefined, "batch");
   const size = (name: keyof typeof BATCH) => member(own, name) ?? BATCH[name];

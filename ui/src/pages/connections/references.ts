@@ -3,10 +3,10 @@ import { useMemo } from "react";
 import { connectionsQuery } from "../../api/connections";
 import type { Schema } from "../../forms/schema";
 
-/** So many sinks are offered. */
+/** Maximum sinks offered. */
 const SINKS = { page: 1, limit: 200 } as const;
 
-/** Offers the ids of sinks wherever a configuration names one. */
+/** Offers sink IDs wherever a configuration references a sink. */
 export function withSinks(schema: Schema, ids: readonly string[]): Schema {
   const properties = Object.entries(schema.properties ?? {}).map(([name, each]): [string, Schema] => {
     if (each["x-refers"] !== "sink" || ids.length === 0) return [name, each];
@@ -16,7 +16,7 @@ export function withSinks(schema: Schema, ids: readonly string[]): Schema {
   return { ...schema, properties: Object.fromEntries(properties) };
 }
 
-/** The schema of a connection that may name sinks, with those that there are besides itself. */
+/** A connection's schema, with all other sinks offered for its sink references. */
 export function useReferences(schema: Schema | undefined, id: string): Schema | undefined {
   const names = Object.values(schema?.properties ?? {}).some((each) => each["x-refers"] === "sink");
   const { data } = useQuery({ ...connectionsQuery("sinks", SINKS), enabled: names });

@@ -30,7 +30,7 @@ const COLUMNS: readonly Column<Judged>[] = [
   { key: "out", label: words.out, end: true, width: 80, cell: ({ pulse }) => rate(slowest(pulse?.outRates)) },
 ];
 
-/** Workflows that need nobody: a line each. */
+/** Workflows that need no attention, one row each. */
 export function Calm({ title, judged }: { title: string; judged: readonly Judged[] }) {
   return <StackTable label={title} rows={judged} columns={COLUMNS} rowKey={({ workflow }) => workflow.id} />;
 }

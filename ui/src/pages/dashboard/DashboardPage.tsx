@@ -20,10 +20,10 @@ import { grouped } from "./order";
 import { Sentence } from "./Sentence";
 import { VerdictCard } from "./VerdictCard";
 
-/** So many of a group are shown; the rest is in the list. All that need a person are more important than the others. */
+/** Maximum workflows shown per group. Those that need attention get the higher limit. */
 const SHOWN = { attention: 200, calm: 50 };
 
-/** What needs a person first: one sentence for each workflow. */
+/** A one-line summary of each workflow, with problems first. */
 export function DashboardPage() {
   const query = useQuery(overviewQuery);
   return (
@@ -67,7 +67,7 @@ function Verdicts({ workflows }: { workflows: readonly Brief[] }) {
   );
 }
 
-/** The nodes, and what of them needs a person. */
+/** Cluster status and node-level problems. */
 const Nodes = memo(function Nodes() {
   return (
     <>
@@ -104,7 +104,7 @@ function Section({
   );
 }
 
-/** There is no workflow yet. */
+/** The empty state before the first workflow exists. */
 function First() {
   const may = useMay();
   const words = dashboardText.empty;

@@ -11,12 +11,12 @@ import { dashboardText } from "../../text/dashboard";
 import { tightest } from "./order";
 import { quorum } from "./quorum";
 
-/** A node that has no such thing refuses with one of these; that is no failure. */
+/** Statuses returned by a node that lacks the feature. They are not errors. */
 const WITHOUT = [404, 409, 422];
 
 const isFailure = (error: unknown) => error != null && !WITHOUT.includes(asProblem(error).status);
 
-/** How many nodes there are, and how many may still be lost. */
+/** The node count and remaining fault tolerance. */
 export function ClusterLine() {
   const query = useQuery({ ...clusterQuery, select: quorum });
   if (!query.data)
@@ -47,7 +47,7 @@ export function ClusterLine() {
   );
 }
 
-/** Messages on a disk that nobody reaches at present. */
+/** Orphaned backlogs. */
 export function Stranded() {
   const { data, error, refetch } = useQuery({ ...backlogsQuery, refetchInterval: 15_000 });
   if (isFailure(error) && !data) return <Failure error={error} retry={() => void refetch()} />;
@@ -69,7 +69,7 @@ export function Stranded() {
   );
 }
 
-/** Disks that are nearly full, the fullest first: while there is room nothing is refused yet. */
+/** Nearly full disks, fullest first, as a warning before messages are rejected. */
 export function Disks() {
   const { data: tight = [] } = useQuery({ ...clusterQuery, select: ({ members }) => tightest(members) });
   if (tight.length === 0) return null;
@@ -93,14 +93,14 @@ interface TroubleProps {
   name: string;
   color: string;
   title: string;
-  /** What it comes to, and what to do. */
+  /** The impact and the remedy. */
   hint: string;
-  /** Where more of it is seen. */
+  /** The label of the link to details. */
   more: string;
   children: ReactNode;
 }
 
-/** Something about nodes that needs a person, with those it is about. */
+/** A node-level problem, with the affected items. */
 function Trouble({ name, color, title, hint, more, children }: TroubleProps) {
   return (
     <Alert color={color} icon={<IconAlertTriangle />} title={title} data-testid={name}>

@@ -8,7 +8,7 @@ import { Timeline } from "../../history/Timeline";
 import { Loaded } from "../../parts/Loaded";
 import { historyText } from "../../text/history";
 
-/** What has happened while nobody looked. */
+/** Recent events. */
 export const Lately = memo(function Lately() {
   const { range, atMs, setRange, pick } = usePast("12h");
   const query = useQuery(timelineQuery(undefined, range));

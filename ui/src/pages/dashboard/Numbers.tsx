@@ -20,7 +20,7 @@ const LOOK = (
   </LinkAnchor>
 );
 
-/** The fullest disk as it is shown: its bytes are never the same twice. */
+/** The fullest disk, already formatted, because the raw byte count changes on every poll. */
 function leastRoom({ members }: Cluster) {
   const [node] = byRoom(members);
   return node && { free: bytes(node.disk.free_bytes), of: words.of(bytes(node.disk.total_bytes), node.name) };
@@ -32,7 +32,7 @@ function linesOf(history: History) {
   return { taken: rates(history, taken), waiting: line(waiting), dead: line(dead), free: free && line(free) };
 }
 
-/** What moves, waits and fails in all, with how it was over the last hours. */
+/** Total throughput, backlog and dead letters, with sparklines. */
 export function Numbers({ judged, range }: { judged: readonly Judged[]; range: Range }) {
   const { data: history } = useQuery({ ...historyQuery({}, range), select: begun });
   const { data: fullest } = useQuery({ ...clusterQuery, select: leastRoom });

@@ -9,13 +9,13 @@ import { sums } from "./order";
 
 const words = dashboardText.sentence;
 
-/** How it is, in one sentence: the worst workflow's, or that all is well. */
+/** A one-sentence summary: the worst workflow's status, or that everything is healthy. */
 export function Sentence({ attention, all }: { attention: readonly Judged[]; all: readonly Judged[] }) {
   const [worst, ...others] = attention;
   if (!worst) {
     const { inRate, waiting, oldestMs } = sums(all);
     const old = oldestMs === undefined ? "" : words.oldest(span(oldestMs));
-    // It takes some seconds to be known.
+    // The rate is unknown for the first few seconds.
     const comes = inRate === undefined ? undefined : rate(inRate);
     return <Text data-testid="sentence">{words.well(comes, count(waiting), old)}</Text>;
   }

@@ -11,7 +11,7 @@ import { dashboardText } from "../../text/dashboard";
 import { slowest, statusOf } from "./order";
 import classes from "./VerdictCard.module.css";
 
-/** One workflow: a sentence about it, and what moves and waits. */
+/** A workflow's status summary, throughput and backlog. */
 export function VerdictCard(judged: Judged) {
   const { workflow, pulse, verdict } = judged;
   const status = statusOf(judged);

@@ -3,30 +3,30 @@ import type { Judged } from "../../app/verdicts";
 import { isTight, taken, type Disk } from "../../status/disk";
 import { LOOKS, waitingMessages, type Status } from "../../status/states";
 
-/** What stands below each other on the dashboard. */
+/** The dashboard's workflow groups. */
 export interface Groups {
-  /** Needs a person, the most urgent first. */
+  /** Most urgent first. */
   readonly attention: readonly Judged[];
   readonly inOrder: readonly Judged[];
-  /** Stopped on purpose, or completed. */
+  /** Stopped or completed. */
   readonly notRunning: readonly Judged[];
 }
 
-/** From this urgency on a standing is one that somebody should look at. */
+/** The minimum urgency that needs attention. */
 const ATTENTION = LOOKS.blocked.urgency;
 
-/** The status that was heard last. */
+/** The latest known status. */
 export function statusOf({ pulse, workflow }: Judged): Status | null | undefined {
   return pulse?.status ?? workflow.status;
 }
 
-/** What the slowest sink takes: everything else is ahead of it. */
+/** The rate of the slowest sink. */
 export function slowest(rates: Readonly<Record<string, number>> | undefined): number | undefined {
   const known = Object.values(rates ?? {});
   return known.length === 0 ? undefined : Math.min(...known);
 }
 
-/** Whether a person should look: for how it stands, or for dead letters, which nobody else will take up. */
+/** Whether a workflow needs attention, because of its health or its open dead letters. */
 export function needsPerson(judged: Judged): boolean {
   return LOOKS[judged.verdict.standing].urgency >= ATTENTION || (statusOf(judged)?.dead_letters ?? 0) > 0;
 }
@@ -37,7 +37,7 @@ function byUrgency(a: Judged, b: Judged): number {
   return urgency || dead || a.workflow.id.localeCompare(b.workflow.id);
 }
 
-/** Sorts workflows into groups, problems first. */
+/** Groups workflows, with problems first. */
 export function grouped(judged: readonly Judged[]): Groups {
   const sorted = [...judged].sort(byUrgency);
   const calm = sorted.filter((each) => !needsPerson(each));
@@ -51,28 +51,28 @@ export function grouped(judged: readonly Judged[]): Groups {
 
 type WithDisk = Member & { readonly disk: Disk };
 
-/** Nodes whose disk is known, the fullest first. */
+/** Nodes with known disk usage, fullest first. */
 export function byRoom(members: readonly Member[]): WithDisk[] {
   const known = members.flatMap((member) => (member.disk ? [{ ...member, disk: member.disk }] : []));
   return known.sort((a, b) => taken(b.disk) - taken(a.disk) || a.name.localeCompare(b.name));
 }
 
-/** Nodes whose disk is nearly full, the fullest first. */
+/** Nodes with nearly full disks, fullest first. */
 export function tightest(members: readonly Member[]): WithDisk[] {
   return byRoom(members).filter(({ disk }) => isTight(disk));
 }
 
-/** What all workflows do together; a rate is `undefined` until one is known. */
+/** Totals across workflows. A rate is `undefined` until at least one is known. */
 export interface Sums {
   readonly inRate: number | undefined;
   readonly outRate: number | undefined;
   readonly waiting: number;
-  /** How old the oldest message is that waits. */
+  /** The age of the oldest waiting message. */
   readonly oldestMs: number | undefined;
   readonly dead: number;
 }
 
-/** Adds workflows up. */
+/** Computes totals across workflows. */
 export function sums(judged: readonly Judged[]): Sums {
   const add = (one: number | undefined, other: number | undefined) =>
     other === undefined ? one : (one ?? 0) + other;

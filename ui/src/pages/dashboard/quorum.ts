@@ -3,24 +3,24 @@ import { dashboardText } from "../../text/dashboard";
 
 export type Cluster = Schemas["Cluster"];
 
-/** So long a node that is heard may have been silent; the node counts on no longer either. */
+/** Maximum time since last contact for a node to count as reachable. Matches the server's limit. */
 const HEARD_MS = 1_500;
 
-/** Whether a voter counts towards the quorum. */
+/** Whether a voter counts toward the quorum. */
 export const isHeard = ({ heard_ms_ago: ago }: Cluster["members"][number]) => ago != null && ago < HEARD_MS;
 
 export interface Quorum {
-  /** Whether somebody should look. */
+  /** Whether the cluster needs attention. */
   readonly alarming: boolean;
   readonly sentence: string;
 }
 
-/** Says how many nodes may still be lost, as far as the API says it. */
+/** Describes the cluster's fault tolerance as reported by the API. */
 export function quorum({ members, survives, leader, writable }: Cluster): Quorum {
   const words = dashboardText.cluster;
   const voters = members.filter((member) => member.voter);
   if (voters.length === 0) {
-    // Nodes on a database elect nobody; how many of them may be lost is the database's affair.
+    // With an external database there is no election, and fault tolerance depends on the database.
     const shared = words.shared(members.length);
     return { alarming: !writable, sentence: writable ? shared : `${shared}. ${words.readOnly}` };
   }
@@ -34,7 +34,7 @@ export function quorum({ members, survives, leader, writable }: Cluster): Quorum
           !writable && heard * 2 <= voters.length ? words.quorumLost : words.survives(survives),
           leader == null ? words.noLeader : words.leader(leader),
         ];
-  // Which one is away comes first: that is where somebody has to look.
+  // Name the unreachable nodes first, since that is where to investigate.
   const away = silent.length === 0 ? "" : `${words.silent(silent.map(({ name }) => name))} `;
   const sentence = `${away}${parts.join(", ")}`;
   return {

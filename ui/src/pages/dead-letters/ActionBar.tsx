@@ -6,15 +6,15 @@ import { deadLetters as words } from "../../text/deadLetters";
 
 interface Props {
   picked: Picked;
-  /** Names of those on the page that can be changed. */
+  /** The IDs of the actionable rows on this page. */
   here: readonly string[];
-  /** All that match, on this page and beyond it. */
+  /** The number of matches across all pages. */
   openTotal: number | undefined;
   pick: (picked: Picked) => void;
   ask: (action: Action) => void;
 }
 
-/** What can be done, and to how many: the buttons say whether it is some or all that match. */
+/** Bulk action buttons. Their labels say whether they apply to the selection or to all matches. */
 export function ActionBar({ picked, here, openTotal, pick, ask }: Props) {
   const number = picked.size === 0 ? openTotal : picked.size;
   const label = (action: Action) => words.actOn(action, number, picked.size === 0);

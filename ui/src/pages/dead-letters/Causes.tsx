@@ -13,18 +13,18 @@ import { ChangeDialog } from "./ChangeDialog";
 import { byCount, narrowed } from "./letters";
 import { NONE } from "../../parts/selection/picked";
 
-/** Within it the first and the latest are told as one. */
+/** First and last occurrences closer than this are shown as one time. */
 const SPREAD_MS = 60_000;
 
 interface Props {
   causes: readonly Cause[];
-  /** Whether they are of several workflows. */
+  /** Whether the causes span multiple workflows. */
   ofMany?: boolean;
-  /** Whether it is the one whose dead letters are listed below, where they are dealt with. */
+  /** Whether this cause's dead letters are listed below, with their own actions. */
   chosen?: boolean;
 }
 
-/** What has failed, where and how often: each cause can be opened, or dealt with as a whole. */
+/** Dead letter causes with location and count. Each can be opened, replayed or discarded as a group. */
 export function Causes({ causes, ofMany = false, chosen = false }: Props) {
   const [asked, setAsked] = useState<{ cause: Cause; action: Action }>();
   return (
@@ -53,7 +53,7 @@ export function Causes({ causes, ofMany = false, chosen = false }: Props) {
 
 interface CardProps {
   cause: Cause;
-  /** Whether causes of other workflows stand beside it. */
+  /** Whether causes from other workflows are also shown. */
   ofMany: boolean;
   ask: ((action: Action) => void) | undefined;
 }
@@ -132,7 +132,7 @@ function CauseCard({ cause, ofMany, ask }: CardProps) {
   );
 }
 
-/** Where it failed, as ways to there. */
+/** Links to where the failure occurred. */
 function Place({ cause, ofMany }: { cause: Cause; ofMany: boolean }) {
   const { at, id } = cause.origin;
   const nameOf = useNameOf();

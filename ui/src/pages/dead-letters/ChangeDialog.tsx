@@ -17,13 +17,13 @@ interface Props {
   workflow: string;
   filter: LetterFilter;
   picked: Picked;
-  /** How many are meant, as far as is known. */
+  /** The number of affected dead letters, if known. */
   number: number | undefined;
   onClose: () => void;
   onStarted?: () => void;
 }
 
-/** The version that runs, as the stream or else the list says. */
+/** The live version, from the stream or else from the list. */
 function useRunningVersion(workflow: string): number | null | undefined {
   const pulse = useLive((live) => live.pulses[workflow]);
   const { data } = useQuery(workflowsQuery({ search: workflow, limit: 200 }));
@@ -31,14 +31,14 @@ function useRunningVersion(workflow: string): number | null | undefined {
   return status?.version;
 }
 
-/** Says what will be done and to how many, and has the node do it: whoever closes the page does not end it. */
+/** Confirms a bulk replay or discard and starts a server-side job, which continues if the page is closed. */
 export function ChangeDialog(props: Props) {
   const { action, workflow, filter, picked, number, onClose, onStarted } = props;
   const client = useQueryClient();
   const version = useRunningVersion(workflow);
   const [rate, setRate] = useState("");
   const [correct, setCorrect] = useState("");
-  // What was started is not started again when a later one is refused.
+  // If a later job is rejected, do not restart the ones already started.
   const [left, setLeft] = useState(() => selections(picked, filter));
   const all = picked.size === 0;
   const order = (dry_run: boolean) => ({

@@ -15,7 +15,7 @@ import { programOf, type Change } from "./change";
 import { correctedQuery, examplesQuery, type Corrected } from "./examples";
 import { FieldChanges } from "./FieldChanges";
 
-/** So long after the last key what was typed is tried. */
+/** Debounce delay before updating the preview. */
 const CALM_MS = 300;
 
 interface Props {
@@ -26,14 +26,14 @@ interface Props {
   readonly onChange: (program: string) => void;
 }
 
-/** The same correction for many, by their fields or by a program, and what it makes of some of them. */
+/** A transform for a bulk replay, defined by field edits or a program, with a preview. */
 export function Correction({ workflow, filter, picked, program, onChange }: Props) {
   const { data: letters = [], error } = useQuery(examplesQuery(useQueryClient(), workflow, filter, picked));
   const [calm] = useDebouncedValue(program, CALM_MS);
   const preview = useQuery(correctedQuery(letters, calm));
   const payload = letters[0]?.content?.payload;
   const fields = useMemo(() => fieldsOf(payload ?? "") ?? new Map<string, string>(), [payload]);
-  // What was typed by hand stands before what is made of the fields.
+  // The handwritten program runs before the one generated from field edits.
   const [typed, setTyped] = useState("");
   const [changes, setChanges] = useState<readonly Change[]>([]);
   const form = { root: {}, problems: [], readOnly: false, fields: [...fields.keys()] };

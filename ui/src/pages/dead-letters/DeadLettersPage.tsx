@@ -9,10 +9,10 @@ import { OpenLetter } from "./OpenLetter";
 import type { LetterSearch } from "./search";
 import { WorkflowSelect } from "./WorkflowSelect";
 
-/** Changes the address, from which everything that the page shows follows. */
+/** Updates the URL, which holds all of the page's state. */
 export type Go = (change: (before: LetterSearch) => LetterSearch) => void;
 
-/** Messages that could not be delivered: why, of which workflow, one by one. */
+/** The dead-letter queue, by cause, by workflow and individually. */
 export function DeadLettersPage() {
   const search = useSearch({ from: "/inside/dead-letters" });
   const navigate = useNavigate();

@@ -5,7 +5,7 @@ import { ActionButton } from "../../parts/Action";
 import { Confirm } from "../../parts/Confirm";
 import { deadLetters as words } from "../../text/deadLetters";
 
-/** Drops one, after saying what that means. */
+/** Discards one dead letter after confirmation. */
 export function DiscardOne({ workflow, letter }: { workflow: string; letter: DeadLetter }) {
   const [asked, setAsked] = useState(false);
   const client = useQueryClient();

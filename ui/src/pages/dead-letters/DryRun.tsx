@@ -4,7 +4,7 @@ import { jobQuery, type Action, type Job } from "../../api/deadLetters";
 import { useNameOf } from "../../app/names";
 import { deadLetters as words } from "../../text/deadLetters";
 
-/** What would come of it, as the nodes found without changing anything. */
+/** The result of a dry run. */
 export function DryRun({ action, jobs }: { action: Action; jobs: readonly Job[] }) {
   const nameOf = useNameOf();
   const asked = useQueries({ queries: jobs.map((job) => jobQuery(job.id)) });

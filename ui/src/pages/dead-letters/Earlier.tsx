@@ -10,12 +10,12 @@ import { deadLetters as words } from "../../text/deadLetters";
 import { nameOf } from "./letters";
 import { differing, unpacked } from "./payload";
 
-/** So many earlier failures are told one below the other. */
+/** Maximum previous failures shown. */
 const TOLD_MAX = 5;
 
 type Before = NonNullable<DeadLetter["replay_of"]>;
 
-/** What became of the message before it was replayed and failed again: each failure, and what was changed after it. */
+/** The history of a message that failed again after replay: each failure and the edits made after it. */
 export function Earlier({
   workflow,
   of,
@@ -36,7 +36,7 @@ export function Earlier({
 interface Props {
   workflow: string;
   of: Before;
-  /** Payload that it was replayed with. */
+  /** The payload that it was replayed with. */
   after: string | undefined;
   left: number;
 }

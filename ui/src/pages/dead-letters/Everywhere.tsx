@@ -7,7 +7,7 @@ import { Causes } from "./Causes";
 import { silent } from "./letters";
 import { Nothing, Silent } from "./Nothing";
 
-/** Why messages were not delivered, over all workflows. */
+/** Dead letter causes across all workflows. */
 export function Everywhere() {
   const query = useQuery(causesQuery());
   return (

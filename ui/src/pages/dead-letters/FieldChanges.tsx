@@ -3,24 +3,27 @@ import { parseExact, scalar } from "../../format/exact";
 import { correctionText as text } from "../../text/deadLetters";
 import { unchanged, type Change } from "./change";
 
-/** So many are offered at once. */
+/** Maximum fields shown. */
 const MOST = 40;
 
-/** So much of a value is shown. */
+/** Maximum characters shown per value. */
 const CHARS = 24;
 
 const short = (value: string) => (value.length > CHARS ? `${value.slice(0, CHARS)}…` : value);
 
 interface Props {
-  /** Fields of an example with their values as JSON, by their paths. */
+  /** The example's JSON values, by path. */
   readonly fields: ReadonlyMap<string, string>;
   readonly changes: readonly Change[];
   readonly onChange: (changes: readonly Change[]) => void;
 }
 
-/** Fields of an example: a click on one asks for the name and the value that it is to have in all of them, another one leaves it. */
+/**
+ * An example's fields. Clicking one lets the user rename it or replace its value in all messages; clicking
+ * again cancels.
+ */
 export function FieldChanges({ fields, changes, onChange }: Props) {
-  // A pointer names what a program cannot name by a path.
+  // Fields that need a JSON pointer cannot be addressed by a VRL path.
   const all = [...fields].filter(([path]) => !path.startsWith("/"));
   if (all.length === 0) return null;
   const toggle = (field: string, was: string) => {

@@ -13,14 +13,14 @@ import type { Go } from "./DeadLettersPage";
 const NAMES = ["origin", "kind", "node"] as const;
 
 interface Props {
-  /** What is known of the workflow's dead letters, for what can be chosen. */
+  /** The workflow's dead letter causes, used for filter options. */
   causes: Causes | undefined;
   filter: LetterFilter;
   total: number | undefined;
   go: Go;
 }
 
-/** Narrows the list by what the nodes can narrow it by. */
+/** The server-side filters for the list. */
 export function FilterBar({ causes, filter, total, go }: Props) {
   const groups = causes?.groups ?? [];
   const nameOf = useNameOf();
@@ -31,7 +31,7 @@ export function FilterBar({ causes, filter, total, go }: Props) {
     node: causes?.nodes.map((node) => node.node) ?? [],
   };
   const isNarrow = Object.keys(filter).length > 0;
-  // What stands in messages is for those who mend.
+  // Searching message contents requires permission to view them.
   const may = useMay()("getDeadLetter");
   const [typed, setTyped] = useState(filter.contains ?? "");
   const find = useDebouncedCallback((contains: string) => {
@@ -42,7 +42,7 @@ export function FilterBar({ causes, filter, total, go }: Props) {
   }, 300);
   const set = (name: (typeof NAMES)[number], value: string | null) =>
     go((before) => {
-      // Another place or kind has other reasons.
+      // Reasons depend on the origin and type.
       const rest = without(before, name, "from", "reason");
       return value === null ? rest : { ...rest, [name]: value };
     });

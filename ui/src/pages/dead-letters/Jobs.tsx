@@ -13,10 +13,10 @@ import { deadLetters as words } from "../../text/deadLetters";
 import { text } from "../../text/en";
 import { dealtWith } from "./selection";
 
-/** So long an ended job is shown: who comes back from a coffee finds what came of it. */
+/** How long a finished job stays visible. */
 const SHOWN_MS = 15 * 60_000;
 
-/** Jobs that run and what came of the latest, also of those that somebody else has started. */
+/** Running and recently finished jobs, including those of other users. */
 export function Jobs({ workflow }: { workflow?: string | undefined }) {
   const may = useMay()("listJobs");
   const { data, error, refetch } = useQuery({ ...jobsQuery(workflow), enabled: may });
@@ -40,7 +40,7 @@ export function Jobs({ workflow }: { workflow?: string | undefined }) {
   );
 }
 
-/** Has the lists asked anew for as long as jobs change them, and once after. */
+/** Refetches the lists while jobs are running, and once after they finish. */
 function useFresh(jobs: readonly Job[] | undefined): void {
   const client = useQueryClient();
   const changed = jobs?.reduce((all, job) => all + (job.dry_run ? 0 : job.changed), 0);
@@ -72,7 +72,7 @@ function JobCard({ job, onClose }: { job: Job; onClose: () => void }) {
   const done = dealtWith(job);
   const runs = state === "running";
   const { data: again = 0 } = useQuery(againQuery(job));
-  // That it went through is no success while what it put back fails again.
+  // A completed job is not a success if its messages failed again.
   const { shape, color } = again > 0 && state === "done" ? FAILED_AGAIN : LOOKS[state];
   return (
     <Card withBorder p="sm" data-job={job.id} data-state={state}>

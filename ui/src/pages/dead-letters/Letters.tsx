@@ -13,16 +13,16 @@ import { isOf, silent } from "./letters";
 import { Nothing, Silent } from "./Nothing";
 import { filterOf, type LetterSearch } from "./search";
 
-/** So many of each node are on a page of the list. */
+/** Rows per node on each page. */
 export const PAGE = 50;
 
-/** Dead letters of one workflow: causes first, then one by one. */
+/** A workflow's dead letters: causes, then the list. */
 export function Letters({ workflow, search, go }: { workflow: string; search: LetterSearch; go: Go }) {
   const filter = filterOf(search);
   const causes = useQuery(causesQuery(workflow));
   const from = search.from === undefined ? {} : { from: search.from };
   const list = useQuery(lettersQuery(workflow, filter, { limit: PAGE, ...from }));
-  // With closed ones in the list its total says nothing about those that can still be changed.
+  // If the list includes closed dead letters, its total is not the actionable count.
   const open = useQuery({
     ...lettersQuery(workflow, { ...filter, closed: false }, { limit: 1 }),
     enabled: filter.closed === true,
@@ -32,7 +32,7 @@ export function Letters({ workflow, search, go }: { workflow: string; search: Le
   const all = causes.data?.groups ?? [];
   const chosen = all.filter((cause) => isOf(cause, filter));
   const shown = chosen.length > 0 ? chosen : all;
-  // The list need not say again what stands above it.
+  // Do not repeat the cause that is shown above the list.
   const isOne = chosen.length === 1 || all.length === 1;
   const isNarrow = Object.keys(filter).length > 0;
   return (

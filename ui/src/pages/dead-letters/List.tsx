@@ -23,17 +23,17 @@ interface Props {
   workflow: string;
   page: DeadLetterPage;
   filter: LetterFilter;
-  /** Whether all are of one cause, which is told above. */
+  /** Whether all rows share the cause shown above. */
   ofOne: boolean;
   from: number | undefined;
-  /** Open ones that match the filter; those are what can be changed. */
+  /** The number of open dead letters that match the filter. Only these are actionable. */
   openTotal: number | undefined;
-  /** Open ones without a filter. */
+  /** The number of open dead letters, ignoring the filter. */
   total: number | undefined;
   go: Go;
 }
 
-/** One by one, with what can be done about them. */
+/** The list of dead letters, with actions. */
 export function List({ workflow, page, filter, ofOne, from, openTotal, total, go }: Props) {
   const calledOf = useNameOf();
   const [picked, pick] = usePicked(JSON.stringify(filter));

@@ -18,7 +18,7 @@ const placeOf = (text: string, from: number) => {
   return { from: before.length, left: after.length };
 };
 
-/** A text of any length, of which a piece is shown and edited at a time. */
+/** Shows and edits a text of any length, one chunk at a time. */
 export function LongText({ label, text, readOnly, focused, onChange }: Props) {
   const [{ from, left }, setPlace] = useState(() => placeOf(text, 0));
   const end = text.length - left;

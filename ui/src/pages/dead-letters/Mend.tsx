@@ -17,7 +17,7 @@ import { nameOf } from "./letters";
 import { LongText } from "./LongText";
 import { differing, isJson, repacked, unpacked } from "./payload";
 
-/** The payload of a dead letter, to be mended and replayed. What was typed outlives the drawer. */
+/** Edits and replays a dead letter's payload. Edits survive closing the drawer. */
 export function Mend({ workflow, letter }: { workflow: string; letter: DeadLetter }) {
   const name = nameOf(letter);
   const client = useQueryClient();
@@ -106,7 +106,7 @@ export function Mend({ workflow, letter }: { workflow: string; letter: DeadLette
   );
 }
 
-/** Whether it is still what it was, and what differs. */
+/** Shows whether the payload is still valid JSON, and the diff. */
 function Changed({ before, after }: { before: string; after: string }) {
   const later = useDeferredValue(after);
   const fault = useMemo(() => (isJson(before) ? syntaxError(later) : undefined), [before, later]);

@@ -3,7 +3,7 @@ import { IconPlugConnectedX } from "@tabler/icons-react";
 import { Empty } from "../../parts/Empty";
 import { deadLetters as words } from "../../text/deadLetters";
 
-/** Names the nodes that did not answer: what they hold is not known. */
+/** Names the nodes that did not respond, whose dead letters are unknown. */
 export function Silent({ nodes }: { nodes: readonly string[] }) {
   if (nodes.length === 0) return null;
   return (
@@ -13,7 +13,7 @@ export function Silent({ nodes }: { nodes: readonly string[] }) {
   );
 }
 
-/** There are no open dead letters, or none on the nodes that answered. */
+/** The empty state: no open dead letters, at least on the nodes that responded. */
 export function Nothing({ known }: { known: boolean }) {
   return <Empty title={known ? words.none : words.noneKnown}>{known ? words.noneHint : undefined}</Empty>;
 }

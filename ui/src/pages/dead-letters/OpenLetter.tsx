@@ -24,7 +24,7 @@ interface Props {
   go: Go;
 }
 
-/** One dead letter: why it failed, what it says, and what can be done about it. */
+/** A dead letter's cause, payload and actions. */
 export function OpenLetter({ workflow, open, go }: Props) {
   const close = () => go((before) => without(before, "open"));
   const name = opened(open);
@@ -42,7 +42,7 @@ export function OpenLetter({ workflow, open, go }: Props) {
   );
 }
 
-/** What lists have said of it already: that is all that Viewers see. */
+/** The dead letter's data from cached lists, which is all that Viewers can see. */
 function useListed(workflow: string, name: string): DeadLetter | undefined {
   const client = useQueryClient();
   return client
@@ -74,7 +74,7 @@ function Letter({ workflow, node, seq }: { workflow: string; node: string; seq: 
   );
 }
 
-/** The cause first, then where, then the rest. */
+/** The cause, then the location, then the other details. */
 function Why({ workflow, letter }: { workflow: string; letter: DeadLetter }) {
   const { at, id } = letter.origin;
   const calledOf = useNameOf();

@@ -6,10 +6,10 @@ import { workflowsQuery } from "../../api/queries";
 import { deadLetters as words } from "../../text/deadLetters";
 import type { Go } from "./DeadLettersPage";
 
-/** So many workflows are offered at once; more are found by typing. */
+/** Maximum workflows offered. Type to find others. */
 const OFFERED = 50;
 
-/** Narrows the page to a workflow, also to one without dead letters. */
+/** Filters the page by workflow, including workflows without dead letters. */
 export function WorkflowSelect({ chosen, go }: { chosen: string | undefined; go: Go }) {
   const [wanted, setWanted] = useState("");
   const [debounced] = useDebouncedValue(wanted.trim(), 200);

@@ -1,19 +1,19 @@
 import { isObject, parseExact, scalar } from "../../format/exact";
 import { pathOf } from "../../forms/suggest";
 
-/** What is to become of a field of many messages. */
+/** An edit to one field, applied to many messages. */
 export interface Change {
-  /** Its path. */
+  /** The field's path. */
   readonly field: string;
-  /** The value that it has in the example, as JSON. */
+  /** The field's JSON value in the example. */
   readonly was: string;
-  /** Its path afterwards. */
+  /** The new path. */
   readonly name: string;
-  /** What stands in place of that value, as it was typed. */
+  /** The replacement value, as typed. */
   readonly value: string;
 }
 
-/** A field as it is. */
+/** An edit that changes nothing. */
 export const unchanged = (field: string, was: string): Change => ({
   field,
   was,
@@ -23,11 +23,14 @@ export const unchanged = (field: string, was: string): Change => ({
 
 const ESCAPED: Readonly<Record<string, string>> = { "\n": "\\n", "\r": "\\r", "\t": "\\t", "\0": "\\0" };
 
-/** A text as the language writes it. Braces would begin a template there. */
+/** A VRL string literal. Braces are escaped, because they would start a template. */
 const quoted = (text: string) =>
   `"${text.replace(/["\\{}]/g, "\\$&").replace(/[\n\r\t\0]/g, (char) => ESCAPED[char] ?? "")}"`;
 
-/** A value of JSON as the language writes it; a number that it would spell otherwise, such as `12.50`, keeps its digits as JSON. */
+/**
+ * A JSON value as a VRL literal. Numbers that VRL would reformat, such as `12.50`, stay JSON to keep their
+ * digits.
+ */
 function literal(json: string): string {
   const value = parseExact(json);
   if (typeof value === "string") return quoted(value);
@@ -35,7 +38,7 @@ function literal(json: string): string {
   return isNumber || ["true", "false", "null"].includes(json) ? json : `parse_json!(${quoted(json)})`;
 }
 
-/** What was typed, as JSON: a text where one stood, else what it reads as. */
+/** Converts input to JSON: a string if the original was one, otherwise whatever it parses as. */
 function typedAs(was: string, typed: string): string {
   if (was.startsWith('"')) return JSON.stringify(typed);
   try {
@@ -46,7 +49,7 @@ function typedAs(was: string, typed: string): string {
   }
 }
 
-/** The program that makes the same changes to every message: to a value only where it is the one of the example. */
+/** Generates the VRL program for the edits. A value is replaced only where it equals the example's. */
 export function programOf(changes: readonly Change[]): string {
   return changes
     .flatMap(({ field, was, name, value }) => {

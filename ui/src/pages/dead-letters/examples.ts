@@ -7,7 +7,7 @@ import { sampleOf, viewOf } from "../workflow/journey/sample";
 import { indented } from "./payload";
 import { opened } from "./search";
 
-/** So many are shown as they would be. */
+/** Number of messages previewed. */
 const SHOWN = 3;
 
 export interface Corrected {
@@ -17,7 +17,7 @@ export interface Corrected {
   readonly error?: string;
 }
 
-/** The first of those that are meant, with their messages. */
+/** The first few affected dead letters, with their messages. */
 export const examplesQuery = (
   client: QueryClient,
   workflow: string,
@@ -37,7 +37,7 @@ export const examplesQuery = (
   });
 };
 
-/** What a program makes of some dead letters. */
+/** Runs a program on some dead letters for the preview. */
 export const correctedQuery = (letters: readonly DeadLetter[], program: string) =>
   queryOptions({
     queryKey: ["corrected", letters.map(({ node, seq }) => `${node}/${seq}`), program],
@@ -46,7 +46,7 @@ export const correctedQuery = (letters: readonly DeadLetter[], program: string) 
     queryFn: () => Promise.all(letters.map((letter) => corrected(letter, program))),
   });
 
-/** What the program makes of one: it is followed through a graph that has nothing else. */
+/** Runs the program on one dead letter by tracing it through a single-step graph. */
 async function corrected(letter: DeadLetter, vrl: string): Promise<Corrected> {
   const view = viewOf(letter);
   if (!view) return { letter, before: "", error: text.nothing };

@@ -1,7 +1,9 @@
 import { expect, test } from "vitest";
 import { compacted, differing, indented, pieceAt, repacked, SHOWN_MAX, unpacked } from "./payload";
 
-/** What reading and writing anew would change: large integers, trailing zeros, escapes, a key that stands twice. */
+/**
+ * Things that a parse and serialize would alter: large integers, trailing zeros, escapes and duplicate keys.
+ */
 const EXACT = '{"n":9007199254740993,"f":1.10,"e":"\\u00e9 \\"{[,: ","x":[],"x":{},"big":1E400,"a":[1,[2]]}';
 
 test("D13: an edit changes the bytes that somebody changed, and no others", () => {
@@ -36,7 +38,7 @@ test("D14: of a large message 64 KiB are shown at once, and its pieces are the w
       expect(piece.shown.length).toBeLessThanOrEqual(SHOWN_MAX);
       expect(piece.before).toBe(seen);
       expect(piece.before + piece.shown + piece.after).toBe(text);
-      // Half a character cannot be written as UTF-8, and would come back as another one.
+      // A lone surrogate cannot be encoded as UTF-8 and would not round-trip.
       expect(new TextDecoder().decode(new TextEncoder().encode(piece.shown))).toBe(piece.shown);
       seen += piece.shown;
     }

@@ -1,16 +1,16 @@
-/** So much of a message is shown at once; more would hold up the page. */
+/** Maximum characters shown at once, to keep the page responsive. */
 export const SHOWN_MAX = 64 * 1024;
 
 const SPACE = /\s/;
 
-/** Returns the position behind the string that begins at `at`. */
+/** Returns the offset after the string that starts at `at`. */
 function afterString(json: string, at: number): number {
   let end = at + 1;
   while (end < json.length && json[end] !== '"') end += json[end] === "\\" ? 2 : 1;
   return Math.min(end + 1, json.length);
 }
 
-/** Adds line breaks and indentation between the tokens of JSON, and changes nothing else. */
+/** Indents JSON by adding whitespace between tokens, and changes nothing else. */
 export function indented(json: string): string {
   const out: string[] = [];
   let depth = 0;
@@ -45,12 +45,12 @@ export function indented(json: string): string {
   return out.join("");
 }
 
-/** Takes white space between the tokens of JSON away, and changes nothing else. */
+/** Removes whitespace between JSON tokens, and changes nothing else. */
 export function compacted(json: string): string {
   return json.replace(/("[^"\\]*(?:\\[^][^"\\]*)*"?)|\s+/g, (_, text: string | undefined) => text ?? "");
 }
 
-/** Whether a text is JSON. */
+/** Whether a text is valid JSON. */
 export function isJson(text: string): boolean {
   try {
     JSON.parse(text);
@@ -60,25 +60,25 @@ export function isJson(text: string): boolean {
   }
 }
 
-/** Whether a payload is an object or a list on one line without a space: as most programs write it, and nobody reads it. */
+/** Whether a payload is a minified JSON object or array. */
 function isPacked(payload: string): boolean {
   return /^[{[]/.test(payload) && isJson(payload) && compacted(payload) === payload;
 }
 
-/** A payload as it is edited: packed JSON on several lines, everything else as it is. */
+/** Prepares a payload for editing: minified JSON is indented, anything else is unchanged. */
 export function unpacked(payload: string): string {
   return isPacked(payload) ? indented(payload) : payload;
 }
 
 /**
- * What is sent after an edit: packed where the payload was, so that no byte differs but those that somebody changed.
- * Numbers and strings are never read and written anew.
+ * The payload to send after an edit. It is minified again if the original was, so that only the edited bytes
+ * differ. Numbers and strings are never reserialized.
  */
 export function repacked(payload: string, edited: string): string {
   return isPacked(payload) && isJson(edited) ? compacted(edited) : edited;
 }
 
-/** What is shown of a text, by what stands before and behind it. */
+/** The visible chunk of a text, with the text before and after it. */
 export interface Piece {
   readonly before: string;
   readonly shown: string;
@@ -90,7 +90,7 @@ const isHalf = (text: string, at: number) => {
   return code >= 0xdc00 && code < 0xe000;
 };
 
-/** Cuts a piece out of a text that begins at `from`; never within a character, at the end of a line where there is one. */
+/** Cuts a chunk that starts at `from`. It never splits a character, and ends at a line break if possible. */
 export function pieceAt(text: string, from: number): Piece {
   const begin = isHalf(text, from) ? from - 1 : from;
   let end = Math.min(text.length, begin + SHOWN_MAX);
@@ -102,10 +102,10 @@ export function pieceAt(text: string, from: number): Piece {
   return { before: text.slice(0, begin), shown: text.slice(begin, end), after: text.slice(end) };
 }
 
-/** So much is shown around a change. */
+/** Characters of context around a change. */
 const AROUND = 400;
 
-/** The part of two texts in which they differ, short enough to be shown. */
+/** The range in which two texts differ, shortened for display. */
 export function differing(before: string, after: string): [string, string] {
   if (before.length + after.length <= 2 * SHOWN_MAX) return [before, after];
   const short = Math.min(before.length, after.length);

@@ -1,16 +1,16 @@
 import { said } from "../../app/address";
 import type { LetterFilter } from "../../api/deadLetters";
 
-/** What the address of the page says. */
+/** The page's URL state. */
 export interface LetterSearch extends LetterFilter {
   readonly workflow?: string;
-  /** The number from which the list goes on. */
+  /** The sequence number at which the page starts. */
   readonly from?: number;
-  /** Which one is open: `NODE/NUMBER`. */
+  /** The open dead letter, as `NODE/NUMBER`. */
   readonly open?: string | undefined;
 }
 
-/** Takes over what makes sense of an address. */
+/** Parses the URL state, ignoring invalid values. */
 export function letterSearch(search: Record<string, unknown>): LetterSearch {
   const from = Number(search["from"]);
   return {
@@ -28,7 +28,7 @@ export function letterSearch(search: Record<string, unknown>): LetterSearch {
   };
 }
 
-/** Only what narrows the list. */
+/** Extracts the list filter from the URL state. */
 export function filterOf({ node, origin, kind, reason, contains, closed }: LetterSearch): LetterFilter {
   return {
     ...(node === undefined ? {} : { node }),
@@ -40,7 +40,7 @@ export function filterOf({ node, origin, kind, reason, contains, closed }: Lette
   };
 }
 
-/** The node and the number of the one that is open. */
+/** Parses the open dead letter's node and sequence number. */
 export function opened(open: string | undefined): { node: string; seq: number } | undefined {
   if (open === undefined) return undefined;
   const cut = open.lastIndexOf("/");

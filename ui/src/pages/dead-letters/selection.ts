@@ -1,10 +1,10 @@
 import type { Job, LetterFilter, Selection } from "../../api/deadLetters";
 import type { Picked } from "../../parts/selection/picked";
 
-/** So many numbers a node takes at once. */
+/** Maximum sequence numbers per request. */
 const SEQS_MAX = 10_000;
 
-/** What the node is asked to change: those that were ticked, by the node that has them; where none is, all that match. */
+/** The job requests: the selected rows grouped by node, or all matches if none is selected. */
 export function selections(picked: Picked, filter: LetterFilter): Selection[] {
   if (picked.size === 0) {
     const { node, origin, kind, reason } = filter;
@@ -34,7 +34,7 @@ export function selections(picked: Picked, filter: LetterFilter): Selection[] {
   });
 }
 
-/** How far a job is: all that it has dealt with, whatever came of it. */
+/** The number of dead letters that a job has processed, whatever the outcome. */
 export function dealtWith(job: Pick<Job, "changed" | "skipped" | "failed">): number {
   return job.changed + job.skipped + job.failed;
 }

@@ -10,10 +10,10 @@ import type { BenchState } from "./useBench";
 
 const text = editorText.add;
 
-/** So many of those that were made before are offered; the settings of a node find all. */
+/** Maximum saved sources and sinks offered. The step settings can search all of them. */
 const SAVED = { page: 1, limit: 50 } as const;
 
-/** Asks what comes where somebody has pressed `+`; in an empty graph, what starts it. */
+/** Shows the step picker where the user pressed `+`, or the source picker in an empty graph. */
 export function Adding({ graph, kinds, bench }: { graph: Graph; kinds: readonly Kind[]; bench: BenchState }) {
   const { asked, setAsked, actions, editing } = bench;
   const isEmpty = graph.nodes.length === 0;

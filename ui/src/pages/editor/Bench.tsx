@@ -34,10 +34,10 @@ import { useEditorKeys } from "./useEditorKeys";
 import { problemsByNode, useFindings } from "./useFindings";
 import { useGraph } from "./useGraph";
 
-/** So long nothing has to change before the draft is compared with what is kept and published. */
+/** Debounce delay before comparing the draft with its saved and published versions. */
 const SETTLING_MS = 150;
 
-/** Where a workflow is made: palette, picture, and beside it what is selected. */
+/** The editor layout: palette, canvas and side panel. */
 export function Bench({
   session,
   held,
@@ -46,9 +46,9 @@ export function Bench({
 }: {
   session: Session;
   held: Held | undefined;
-  /** Opens the workflow anew: the draft was published or given up. */
+  /** Reloads the workflow after the draft was published or discarded. */
   onAgain: () => void;
-  /** It was published under another name. */
+  /** Called when the workflow was published under a different ID. */
   onNamed: (id: string) => void;
 }) {
   const mayEdit = useMay()("updateWorkflow");
@@ -79,7 +79,7 @@ export function Bench({
     mayEdit,
   );
 
-  // What the head says of the draft may come a moment later than the picture; what is published may not.
+  // The header's draft status may lag behind the canvas, but the document to publish must not.
   const [settled] = useDebouncedValue(document, SETTLING_MS);
   const compared = isPublishing ? document : settled;
   const mine = useMemo(() => printExact(compared), [compared]);
@@ -209,7 +209,7 @@ export function Bench({
                 onNamed(made.view.id);
                 return;
               }
-              // What comes next is to see a message arrive: where they go in is where that is done.
+              // The next thing to do is send a test message, so open the source.
               const source = graph.nodes.find((node) => node.type === "source");
               if (source) bench.lead(source.id);
             }}
@@ -221,7 +221,7 @@ export function Bench({
   );
 }
 
-/** Lets a kind be dropped anywhere in the picture. */
+/** Lets palette items be dropped anywhere on the canvas. */
 function dropping(kinds: readonly Kind[], { actions, canvas }: BenchState) {
   return {
     onDragOver: (event: DragEvent) => {

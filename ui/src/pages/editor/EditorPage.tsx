@@ -6,7 +6,7 @@ import { Bench } from "./Bench";
 import { end } from "./session";
 import { useOpened } from "./useOpened";
 
-/** Where a workflow is made or changed. */
+/** The workflow editor page. */
 export function EditorPage() {
   const { id } = useParams({ from: "/inside/workflows/$id/edit" });
   const [round, setRound] = useState(0);

@@ -13,16 +13,16 @@ import { NewConnection } from "../connections/NewConnection";
 
 const text = editorText.end;
 
-/** One of those that are there, as somebody chooses it. */
+/** The option label of an existing source or sink. */
 function labelOf(connection: JsonObject): string {
   const { title, more } = namesOf(connection);
   return more === "" ? title : `${title}: ${more}`;
 }
 
-/** Marks a choice that makes a new one of a kind. */
+/** Prefix of the options that create a new source or sink. */
 const NEW = "+";
 
-/** The source or sink that a node stands for: chosen among those that are there, or made here. */
+/** Selects or creates the source or sink that a step references. */
 export function EndSettings({
   node,
   type,
@@ -31,7 +31,7 @@ export function EndSettings({
   onMake,
 }: {
   node: GraphNode & { readonly type: "source" | "sink" };
-  /** The kind that is being made. */
+  /** The connector type being created. */
   type: string | undefined;
   readOnly: boolean;
   onChoose: (id: string) => void;

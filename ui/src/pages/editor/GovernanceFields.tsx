@@ -7,10 +7,10 @@ import type { JsonObject } from "../../format/exact";
 import { Said } from "../../parts/Said";
 import { governanceText as text, schemaText } from "../../text/schemas";
 
-/** So many registered schemas are offered. */
+/** Maximum registered schemas offered. */
 const OFFERED = { page: 1, limit: 200 } as const;
 
-/** The schema that messages of the workflow are held against. */
+/** The schema that the workflow's messages are validated against. */
 export function GovernanceFields({
   document,
   problems,

@@ -16,7 +16,7 @@ import { problemsByNode } from "./useFindings";
 const text = workflowText.graph;
 const words = editorText.tool;
 
-/** A button that is large enough for a finger. */
+/** A button large enough for touch. */
 function Add({ label, onAdd, children }: { label: string; onAdd: (at: DOMRect) => void; children: string }) {
   return (
     <Button
@@ -32,7 +32,7 @@ function Add({ label, onAdd, children }: { label: string; onAdd: (at: DOMRect) =
   );
 }
 
-/** The graph as a table, where there is no room for a picture. */
+/** The graph as a table, for narrow screens. */
 export function GraphList({
   graph,
   problems,
@@ -44,7 +44,7 @@ export function GraphList({
   problems: readonly ProblemAt[];
   guarantees: ReadonlyMap<string, Guarantee>;
   onOpen: (picked: Picked) => void;
-  /** Somebody wants a node there; absent for those who may only look. */
+  /** Called to add a step; `undefined` for read-only users. */
   onAdd: Editing["onAdd"] | undefined;
 }) {
   const wrong = problemsByNode(graph, problems);

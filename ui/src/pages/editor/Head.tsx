@@ -15,7 +15,7 @@ import type { Session } from "./session";
 
 const text = editorText.fact;
 
-/** What is written, what is live and what it does: three facts, and none is concluded from another. */
+/** Shows the draft state, the live version and the workflow's status. None is inferred from another. */
 export function Head({
   session,
   held,
@@ -26,9 +26,9 @@ export function Head({
 }: {
   session: Session;
   held: Held | undefined;
-  /** Whether the node has not got the last change yet. */
+  /** Whether the last change has not reached the server yet. */
   isDirty: boolean;
-  /** How many things differ from what is published, in words. */
+  /** The number of unpublished changes. */
   changes: number | undefined;
   onChanges: () => void;
   children: ReactNode;
@@ -66,7 +66,7 @@ export function Head({
   );
 }
 
-/** Whether the draft is kept, by the node's own answer (D3). */
+/** Whether the draft is saved, as confirmed by the server (D3). */
 function Written({ session, isDirty }: { session: Session; isDirty: boolean }) {
   const { atMs, failed } = session.kept();
   const now = useNow();
@@ -84,7 +84,7 @@ function Written({ session, isDirty }: { session: Session; isDirty: boolean }) {
   );
 }
 
-/** Which version runs since when, and how it does. */
+/** The live version, its start time and its status. */
 function Live({ held }: { held: Held }) {
   const { view } = held;
   const [judged] = useJudged([view]);
@@ -111,7 +111,7 @@ function Live({ held }: { held: Held }) {
   );
 }
 
-/** Who else has a draft of it: their work goes live with their publishing, and not with mine (D4). */
+/** Other users with a draft. Their changes go live only when they publish (D4). */
 function Others({ id }: { id: string }) {
   const may = useMay()("listOthersDrafts");
   const { data: others = [] } = useQuery({ ...othersQuery(id), enabled: may });
@@ -123,7 +123,7 @@ function Others({ id }: { id: string }) {
   );
 }
 
-/** Says that somebody has published since this draft was begun. */
+/** Warns that a newer version was published after this draft was started. */
 export function Newer({ session, held }: { session: Session; held: Held }) {
   const { base: began } = session.kept();
   const { data: versions } = useQuery(versionsQuery(held.view.id, held.view.version));

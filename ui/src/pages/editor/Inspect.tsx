@@ -7,10 +7,10 @@ import { text as base } from "../../text/en";
 
 const text = editorText.node;
 
-/** Widths between which the panel can be drawn, and by how much a key does it, in pixels. */
+/** The panel's minimum width, maximum width and keyboard resize step, in pixels. */
 const [NARROW, WIDE, STEP] = [320, 900, 40];
 
-/** What is selected, beside the picture and never over it. Its width is what somebody has drawn it to. */
+/** A resizable panel for the selection, next to the canvas and never over it. */
 export function Inspect({
   title,
   onRemove,
@@ -32,7 +32,7 @@ export function Inspect({
     event.preventDefault();
   };
   const onEscape = (event: KeyboardEvent) => {
-    // A list that is open within closes first.
+    // An open dropdown inside the panel closes first.
     const isTaken =
       event.target instanceof Element && event.target.closest("[data-mantine-stop-propagation=true]");
     if (event.key === "Escape" && !isTaken) onClose();

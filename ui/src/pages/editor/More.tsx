@@ -14,7 +14,7 @@ import { end, type Session } from "./session";
 
 const text = editorText.tool;
 
-/** What is done now and then. */
+/** The menu of less common actions. */
 export function More({
   session,
   held,

@@ -7,7 +7,7 @@ import { Loaded } from "../../parts/Loaded";
 import { Needs } from "../../parts/Needs";
 import { editorText } from "../../text/editor";
 
-/** Finds a name that nothing has yet, and goes to where a workflow of it is made. */
+/** Finds an unused ID and opens the editor for it. */
 export function NewPage() {
   return (
     <Needs operation="createWorkflow" role="Editor">

@@ -15,7 +15,7 @@ import { fieldOf } from "./useFindings";
 
 const text = editorText.node;
 
-/** What a filter, a condition or a mapping is told. */
+/** The settings form of a processing step. */
 export function NodeSettings({
   node,
   pointer,
@@ -25,7 +25,7 @@ export function NodeSettings({
   actions,
 }: {
   node: GraphNode;
-  /** Where the node stands in the document. */
+  /** The step's JSON pointer in the document. */
   pointer: string;
   problems: readonly ProblemAt[];
   fields: readonly string[];
@@ -56,7 +56,7 @@ export function NodeSettings({
   );
 }
 
-/** The name of a node. It is taken over when it is left, as long as no other has it. */
+/** A step's name. Applied on blur if it is unique. */
 export function NodeName({
   id,
   graph,

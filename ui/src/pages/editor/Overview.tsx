@@ -5,12 +5,12 @@ import type { Graph } from "../../editor/graph";
 import { overview } from "../../editor/overview";
 import { mapText as text } from "../../text/bench";
 
-/** Its size on the screen, in pixels. */
+/** Size in screen pixels. */
 const SIZE = { width: 200, height: 130 };
 
 /**
- * The whole graph at a glance, and which part of it is in view: a click goes there. Where all is in view anyway it is not drawn. React
- * Flow's own would come with every picture, also with those that have none.
+ * A clickable minimap with the current viewport, hidden when the whole graph is visible. React Flow's own
+ * minimap would be bundled with every canvas, even those that do not use it.
  */
 export function Overview({ graph }: { graph: Graph }) {
   const { box, shapes } = useMemo(() => overview(graph), [graph]);
@@ -52,7 +52,7 @@ export function Overview({ graph }: { graph: Graph }) {
   );
 }
 
-/** It stays as it is while the view moves. */
+/** Does not re-render when the viewport moves. */
 const Shapes = memo(function Shapes({ d }: { d: string }) {
   return <path d={d} />;
 });

@@ -17,10 +17,10 @@ import { editorText, kindText } from "../../text/editor";
 
 const text = editorText.tool;
 
-/** Under which name a kind is dragged into the picture. */
+/** The data transfer type for dragging a palette item. */
 export const DRAGGED = "application/x-hermod-kind";
 
-/** What can be added: a click puts it behind what is selected, dragging puts it anywhere. */
+/** The step palette. Click to add a step after the selection, or drag to place it anywhere. */
 export const Palette = memo(function Palette({
   kinds,
   onAdd,
@@ -36,7 +36,7 @@ export const Palette = memo(function Palette({
       "/",
       () => {
         setOpen(true);
-        // It may only now come to be there.
+        // The input may not be mounted yet.
         requestAnimationFrame(() => search.current?.focus());
       },
     ],

@@ -7,7 +7,7 @@ import { editorText, kindText } from "../../text/editor";
 
 const text = editorText.add;
 
-/** Another node that a wire may lead to. */
+/** An existing step that an edge can connect to. */
 export interface Target {
   readonly id: string;
   readonly type: string;
@@ -17,7 +17,7 @@ export interface Target {
 const GROUPS: readonly KindGroup[] = ["source", "transformation", "sink", "saved"];
 
 interface Props {
-  /** Where on the screen somebody looks. */
+  /** The screen position to anchor to. */
   readonly at: DOMRect;
   readonly title: string;
   readonly hint: string | undefined;
@@ -28,10 +28,10 @@ interface Props {
   readonly onClose: () => void;
 }
 
-/** A searched list of what fits at a place; Enter takes the first. */
+/** A searchable list of the items valid at a position. Enter selects the first. */
 export function Picker({ at, title, hint, onClose, ...choices }: Props) {
   const place = useRef<HTMLDivElement>(null);
-  // A click on a node is an answer too; anywhere else it is none.
+  // Clicking a step selects it as the target. Clicking anywhere else cancels.
   useWindowEvent("pointerdown", ({ target }) => {
     const inside = target instanceof Element && target.closest(".picker, .react-flow__node");
     if (!inside) onClose();
@@ -73,7 +73,7 @@ export function Picker({ at, title, hint, onClose, ...choices }: Props) {
   );
 }
 
-/** The list by itself. */
+/** The list without its popover. */
 export function Choices({
   label,
   kinds,
@@ -87,7 +87,7 @@ export function Choices({
   const { selectFirstOption } = combobox;
   const input = useRef<HTMLInputElement>(null);
   const shown = found(kinds, typed);
-  // What is looked for stands first, whatever it is.
+  // While searching, order the groups by best match.
   const groups = typed.trim() === "" ? GROUPS : [...new Set(shown.map((kind) => kind.group))];
   const there = targets.filter(({ id, line }) => `${id} ${line}`.toLowerCase().includes(typed.toLowerCase()));
   useEffect(() => {

@@ -24,7 +24,7 @@ import type { Traced } from "./useTrace";
 
 const text = editorText.preview;
 
-/** Sign, word and colour of what became of a field. */
+/** The sign, label and color for each kind of field change. */
 const MARKS = {
   added: { sign: "+", color: "teal" },
   changed: { sign: "~", color: "yellow" },
@@ -32,7 +32,7 @@ const MARKS = {
   same: { sign: "", color: undefined },
 } as const;
 
-/** What a node makes of a message: its fields as they came and as they go on, with what was lost marked (D7). */
+/** A step's input and output fields, with removed fields marked (D7). */
 export function Preview({
   id,
   graph,
@@ -141,7 +141,7 @@ function Row({ row: { path, kind, was, is }, hasOut }: { row: Compared; hasOut: 
   );
 }
 
-/** The message that nodes are tried with, and where it comes from. */
+/** The sample message used for previews, and its origin. */
 export function SampleMessage({
   sample,
   onChange,
@@ -149,7 +149,7 @@ export function SampleMessage({
 }: {
   sample: Sample;
   onChange: (next: Sample | undefined) => void;
-  /** Waits for one that comes now; absent where none can. */
+  /** Captures the next live message; `undefined` if the workflow is not running. */
   onTake: (() => Promise<string | undefined>) | undefined;
 }) {
   const [isOpen, setOpen] = useState(false);
@@ -191,7 +191,7 @@ export function SampleMessage({
         <Textarea
           aria-label={text.sample}
           autosize
-          // Whoever has an example puts it in place of what stands here.
+          // Select the text, so that pasting replaces it.
           autoFocus
           onFocus={(event) => event.currentTarget.select()}
           maxRows={10}

@@ -6,7 +6,7 @@ import { editorText } from "../../text/editor";
 
 const text = editorText.problems;
 
-/** What is missing or wrong, each a way to its field. */
+/** Validation errors, each linked to its field. */
 export function ProblemList({
   problems,
   onGo,

@@ -25,7 +25,7 @@ function documentOf(written: string): JsonObject {
   return isObject(found) ? found : {};
 }
 
-/** Shows what changes by publishing, and what follows from it. */
+/** Shows the changes to be published and their effect. */
 export function PublishDialog({
   session,
   held,
@@ -41,9 +41,9 @@ export function PublishDialog({
   /** The draft as text. */
   mine: string;
   changes: readonly string[];
-  /** Leads to the place of a problem. */
+  /** Navigates to a validation error. */
   onGo: (pointer: string) => void;
-  /** Gives the draft up for what somebody else has published. */
+  /** Discards the draft in favor of the newer published version. */
   onTheirs: () => void;
   onDone: (published: Published) => void;
   onClose: () => void;
@@ -59,13 +59,13 @@ export function PublishDialog({
       client.setQueryData(["workflow", view.id], made.held);
       if (view.id !== session.id) await dropDraft(session.id);
       notifications.show({ message: text.done(view.version) });
-      // That it could not be started stays to be read.
+      // If the start failed, stay open to show the error.
       if (made.notStarted === undefined) onDone(made);
       for (const key of ["workflow", "workflows", "drafts", "sources", "sinks"]) {
         await client.invalidateQueries({ queryKey: [key] });
       }
     },
-    // Where somebody else was faster, what they have published is shown.
+    // On a conflict, load the newer version to show it.
     onError: () => client.invalidateQueries({ queryKey: ["workflow", session.id] }),
   });
   const published = save.data;
@@ -76,7 +76,7 @@ export function PublishDialog({
     () => theirs && merged(documentOf(began.text), documentOf(mine), theirs.document),
     [began.text, mine, theirs],
   );
-  /** What is published meanwhile is what the draft is put on. */
+  /** Rebases the draft on the newer published version. */
   const putOn = ({ view, text: present }: Held) => {
     save.reset();
     session.kept.setState({ base: { version: view.version, text: present } });

@@ -8,7 +8,7 @@ import { entryPoint } from "../workflow/entry-point";
 import { Send } from "../workflow/Entry";
 import type { Sample } from "./sample";
 
-/** Where messages go in, for a source that is pushed to. It takes them only once it is live. */
+/** The endpoint of a push source. It accepts messages only once the workflow is live. */
 export function SendTo({
   held,
   source,
@@ -19,7 +19,7 @@ export function SendTo({
   held: Held | undefined;
   source: string;
   isNext: boolean;
-  /** What the workflow is tried with: a message that somebody has given is the one that they want to send. */
+  /** The preview sample. If the user entered it, it becomes the default test message. */
   sample: Sample;
   onSent: (body: string) => void;
 }) {

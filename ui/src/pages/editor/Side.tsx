@@ -44,13 +44,13 @@ interface Props {
 const isEnd = (node: GraphNode): node is GraphNode & { type: "source" | "sink" } =>
   node.type === "source" || node.type === "sink";
 
-/** The ways that few messages take out of a node, and that lead nowhere yet. */
+/** A step's optional outputs that are not connected yet. */
 const unled = (graph: Graph, node: GraphNode) =>
   rareWays(node).filter(
     (way) => !graph.edges.some((edge) => edge.source_id === node.id && branchOf(edge) === way),
   );
 
-/** What is open beside the picture: a node, an edge, or the workflow as a whole. */
+/** The side panel for a step, an edge or the workflow settings. */
 export function Side(props: Props) {
   const { bench, shown } = props;
   const { search } = bench;
@@ -63,7 +63,7 @@ export function Side(props: Props) {
   return search.settings ? <WorkflowSide key={bench.round} {...props} /> : null;
 }
 
-/** Waits for a message that the version that runs is given; nothing where none runs. */
+/** Captures the next message entering the live version; `undefined` if none is live. */
 function entering(held: Held | undefined) {
   if (!held?.view.active) return undefined;
   const { nodes, edges } = graphOf(held.document);
@@ -72,13 +72,13 @@ function entering(held: Held | undefined) {
   return edge && (() => liveSample(held.view.id, edge.id));
 }
 
-/** Brings the focus to the field that is wanted, or to the first one. */
+/** Focuses the requested field, or the first one. */
 function useWanted({ wanted, setWanted }: BenchState, id: string) {
   const place = useRef<HTMLDivElement>(null);
   useEffect(() => {
     if (wanted === undefined) return;
     if (wanted === id) {
-      // Of a source or sink that is being made what it is told comes first, not which one it is.
+      // For a new source or sink, focus its configuration instead of the selector.
       const first = ['[id^="/config/"]', "input, select, textarea"].map((each) =>
         place.current?.querySelector<HTMLElement>(each),
       );
@@ -220,7 +220,7 @@ function EdgeSide({ bench, shown, readOnly, edge }: Props & { edge: GraphEdge })
   );
 }
 
-/** So many sinks are offered for dead letters. */
+/** Maximum sinks offered as the dead-letter sink. */
 const SINKS = { page: 1, limit: 200 } as const;
 
 function WorkflowSide({ session, bench, shown, problems, readOnly }: Props) {

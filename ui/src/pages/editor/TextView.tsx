@@ -11,7 +11,9 @@ import { editorText } from "../../text/editor";
 
 const text = editorText.asText;
 
-/** The draft as text. What can be read is the draft; what cannot is said, and stays in the text alone. */
+/**
+ * The draft as JSON. Valid text updates the draft; invalid text shows an error and stays in the editor only.
+ */
 export function TextView({
   draft,
   readOnly,

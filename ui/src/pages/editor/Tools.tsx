@@ -6,10 +6,10 @@ import type { BenchState } from "./useBench";
 
 const text = editorText.tool;
 
-/** So large is what a finger hits, in pixels. */
+/** Touch target size in pixels. */
 const FINGER = 44;
 
-/** Buttons that change the draft as a whole. */
+/** Toolbar buttons that act on the whole draft. */
 export function EditTools({ bench, hasPicture }: { bench: BenchState; hasPicture: boolean }) {
   return [
     { label: text.undo, icon: IconArrowBackUp, act: bench.undo },
@@ -25,7 +25,7 @@ export function EditTools({ bench, hasPicture }: { bench: BenchState; hasPicture
   ));
 }
 
-/** Shows or hides the overview of the graph. */
+/** Toggles the minimap. */
 export function MapTool({ isOn, onToggle }: { isOn: boolean; onToggle: () => void }) {
   return (
     <Tooltip label={mapText.toggle}>

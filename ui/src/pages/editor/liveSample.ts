@@ -1,9 +1,9 @@
 import type { Schemas } from "../../api/client";
 
-/** So long somebody waits for a message before they are told that none came. */
+/** Timeout for capturing a live message. */
 const WAIT_MS = 10_000;
 
-/** Takes the next message that goes over an edge of the version that runs; nothing where none comes. */
+/** Captures the next message on an edge of the live version; `undefined` on timeout. */
 export function liveSample(workflow: string, edge: string): Promise<string | undefined> {
   return new Promise((resolve) => {
     const query = new URLSearchParams({ edge }).toString();

@@ -7,22 +7,22 @@ import { renameEnds } from "./renameEnds";
 import { send, type Session } from "./session";
 
 export interface Wanted {
-  /** What it is called as long as it was never published; its id is made from it. */
+  /** The name of a workflow that has never been published. Its ID is derived from it. */
   readonly name: string;
   readonly note: string;
   readonly start: boolean;
 }
 
-/** What came of it: a version is one fact, that it was told to run another. */
+/** The result. Publishing and starting succeed or fail independently. */
 export interface Published {
   readonly held: Held;
   readonly notStarted: unknown;
 }
 
-/** The id of a new workflow; a name without a letter from a to z leaves that of its draft. */
+/** The ID of a new workflow. A name without ASCII letters keeps the draft's ID. */
 export const newIdOf = (session: Session, name: string) => idOf(name) || session.id;
 
-/** The document under its id, and under its name where that says something else. */
+/** Sets the document's ID, and its name if that differs from the ID. */
 function named(document: JsonObject, id: string, name: string): JsonObject {
   const withId = withMember(document, "id", id);
   return withMember(withId, "name", name === id || name === "" ? undefined : name);
@@ -35,22 +35,22 @@ async function create(session: Session, document: JsonObject, { name, note }: Om
     await renameEnds(document, draft, draft, id);
     return await createWorkflow(printExact(named(document, id, name.trim())), note);
   } catch (error) {
-    // The next attempt may have another name.
+    // The next attempt may use a different name.
     await renameEnds(document, draft, id, draft);
     throw error;
   }
 }
 
 /**
- * Makes the draft the next version. It goes on top of the version that it began with; where there is a later one that
- * says something else, it is refused (412) and nothing is overwritten (D2).
+ * Publishes the draft as the next version. If a newer version with different content exists, it fails with
+ * 412 and overwrites nothing (D2).
  */
 export async function publish(
   session: Session,
   present: Held | undefined,
   { name, note, start }: Wanted,
 ): Promise<Published> {
-  // It is kept before anything can go wrong.
+  // Save the draft first, in case publishing fails.
   await send(session);
   const { base } = session.kept.getState();
   const { document } = session.draft.getState();

@@ -4,9 +4,9 @@ import { createStore, useStore, type StoreApi } from "zustand";
 import type { Beside } from "../../canvas/context";
 import type { Guarantee } from "../../editor/guarantee";
 
-/** What the picture says of nodes and edges beside their own content. */
+/** The editor's overlays for nodes and edges. */
 export interface Said {
-  /** How many things are missing or wrong, by node. */
+  /** Error counts by node. */
   readonly problems: ReadonlyMap<string, number>;
   readonly guarantees: ReadonlyMap<string, Guarantee>;
 }
@@ -15,7 +15,7 @@ const NOTHING: Said = { problems: new Map(), guarantees: new Map() };
 
 export const SaidContext = createContext<StoreApi<Said>>(createStore(() => NOTHING));
 
-/** A store that follows what is said, so that a node is drawn anew only if something else is said of it. */
+/** Mirrors the overlays in a store, so that a node re-renders only when its own overlay changes. */
 export function useSaid(said: Said): StoreApi<Said> {
   const [store] = useState(() => createStore(() => said));
   useEffect(() => store.setState(said), [store, said]);

@@ -1,9 +1,9 @@
 import { create } from "zustand";
 
-/** Where a message comes from that is looked at: nobody may take one that was made up for one that came (D5). */
+/** A sample's origin. Mock data must never be mistaken for a real message (D5). */
 export type Origin = "madeUp" | "pinned" | "live";
 
-/** A message that nodes are tried with. */
+/** The message used for previews. */
 export interface Sample {
   readonly payload: string;
   readonly origin: Origin;
@@ -16,7 +16,7 @@ const MADE_UP: Sample = {
 
 const useStore = create<{ readonly samples: Readonly<Record<string, Sample>> }>(() => ({ samples: {} }));
 
-/** The message that a workflow is tried with; it stays while the page is open and is written nowhere. */
+/** A workflow's sample message. It is kept in memory only. */
 export function useSample(workflow: string): [Sample, (next: Sample | undefined) => void] {
   const sample = useStore(({ samples }) => samples[workflow]) ?? MADE_UP;
   return [

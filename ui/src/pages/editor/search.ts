@@ -1,15 +1,15 @@
 import { said } from "../../app/address";
 
-/** What is open in the editor; it stands in the address. */
+/** The editor's URL state. */
 export interface EditorSearch {
   node?: string;
   edge?: string;
-  /** The settings of the workflow as a whole. */
+  /** Whether the workflow settings are open. */
   settings?: true;
   view?: "text";
 }
 
-/** Reads it from an address. What makes no sense is left out. */
+/** Parses the URL state, ignoring invalid values. */
 export function readEditorSearch(search: Record<string, unknown>): EditorSearch {
   return {
     ...said(search, "node"),

@@ -4,29 +4,29 @@ import { asProblem, type Problem } from "../../api/problem";
 import { draftOf, type DraftStore } from "../../editor/draft";
 import { printExact, type JsonObject } from "../../format/exact";
 
-/** What a draft is based on. */
+/** The version that a draft is based on. */
 export interface Base {
-  /** Absent where nothing was published yet. */
+  /** `undefined` if the workflow has never been published. */
   readonly version: number | undefined;
   readonly text: string;
 }
 
-/** What the node has of a draft, by its own answer (D3). */
+/** The draft state confirmed by the server (D3). */
 export interface Kept {
   readonly base: Base;
-  /** The text that it has; that of the base where there is no draft. */
+  /** The saved text, or the base version's if there is no draft. */
   readonly text: string;
   readonly atMs: number | undefined;
-  /** Why it has not got the last change. */
+  /** Why the last save failed. */
   readonly failed: Problem | undefined;
 }
 
-/** Somebody's work on one workflow. It outlives the page that it is done on, and the end of a login. */
+/** A user's editing session for one workflow. It survives navigation and login expiry. */
 export interface Session {
   readonly id: string;
   readonly draft: DraftStore;
   readonly kept: ReturnType<typeof keptOf>;
-  /** Under which name this browser keeps what the node has not got yet. */
+  /** The browser storage key for changes not yet saved to the server. */
   readonly copy: string;
 }
 
@@ -36,16 +36,16 @@ const sessions = new Map<string, Session>();
 
 const copyName = (user: string, id: string) => `hermod-draft/${user}/${id}`;
 
-/** What the node had not got when this browser was closed. */
+/** The changes that were unsaved when the browser was closed. */
 export function copyOf(user: string, id: string): KeptDraft | undefined {
   const text = localStorage.getItem(copyName(user, id));
   return text === null ? undefined : readDraft(text);
 }
 
-/** The work that is going on, or none. */
+/** The active editing session, if any. */
 export const ongoing = (user: string, id: string) => sessions.get(copyName(user, id));
 
-/** Begins to work on a document. */
+/** Starts an editing session. */
 export function begin(user: string, id: string, document: JsonObject, kept: Omit<Kept, "failed">): Session {
   const copy = copyName(user, id);
   const session = { id, copy, draft: draftOf(document), kept: keptOf({ ...kept, failed: undefined }) };
@@ -53,17 +53,17 @@ export function begin(user: string, id: string, document: JsonObject, kept: Omit
   return session;
 }
 
-/** Ends it: it was published or given up. */
+/** Ends the session after publishing or discarding. */
 export function end({ copy }: Session): void {
   sessions.delete(copy);
   localStorage.removeItem(copy);
 }
 
-/** So long nothing has to change before a draft is sent, and so long it waits after a failure. */
+/** Autosave debounce delay, and retry delay after a failure. */
 const PAUSE_MS = 800;
 const RETRY_MS = 3_000;
 
-/** Sends the draft, if it has changed. What does not arrive stays in this browser. */
+/** Saves the draft if it has changed. Unsaved changes stay in browser storage. */
 export async function send({ id, draft, kept, copy }: Session): Promise<void> {
   const { document } = draft.getState();
   const { base, text: known } = kept.getState();
@@ -80,7 +80,7 @@ export async function send({ id, draft, kept, copy }: Session): Promise<void> {
   }
 }
 
-/** Keeps a draft while it is worked on; returns what ends that, with the last change sent. */
+/** Autosaves a draft. The returned function stops autosaving and saves the last change. */
 export function keeping(session: Session): () => void {
   let timer: ReturnType<typeof setTimeout> | undefined;
   const later = (ms: number) => {

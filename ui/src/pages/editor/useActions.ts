@@ -12,7 +12,7 @@ import { inserted, laidOut, type Place } from "../../editor/layout";
 import { withNotesAlong } from "../../editor/notes";
 import type { JsonObject } from "../../format/exact";
 
-/** Everything that can be done to the graph of a draft; each is one step that can be undone. */
+/** Actions on a draft's graph. Each is one undo step. */
 export function useActions(
   workflow: string,
   draft: DraftStore,
@@ -22,10 +22,10 @@ export function useActions(
   const steps = useRef(0);
   const { edit } = draft.getState();
   const graph = (to: (graph: Graph) => Graph, step?: string) => edit(onGraph(to), step);
-  /** The same for what moves nodes that nobody has dragged. */
+  /** An edit that repositions nodes automatically, moving their notes too. */
   const moving = (to: (graph: Graph) => Graph, step?: string) => edit(withNotesAlong(onGraph(to)), step);
 
-  /** Gives a node the source or sink that it stands for. */
+  /** Sets the source or sink that a step references. */
   const refer = (id: string, ref_id: string, step?: string) =>
     graph((before) => change(before, id, (node) => ({ ...node, ref_id })), step);
 
@@ -51,7 +51,7 @@ export function useActions(
         refer(id, (await createNamed(side, made, `${workflow}-${connector.type}`)).id, step);
         await client.invalidateQueries({ queryKey: [side] });
       } catch {
-        // The form asks for it, and says what is wrong.
+        // Fall back to the form, which shows the error.
         onAdded(id, connector);
       }
     },
@@ -65,7 +65,7 @@ export function useActions(
 
 export type Actions = ReturnType<typeof useActions>;
 
-/** The only thing that is selected; nothing where it is several or none. */
+/** The selected element, if exactly one is selected. */
 export function single({ nodes, edges }: Selection): Picked | undefined {
   const [[node], [edge]] = [nodes, edges];
   if (nodes.size + edges.size !== 1) return undefined;

@@ -29,28 +29,28 @@ import type { EditorSearch } from "./search";
 import type { Session } from "./session";
 import { single, useActions } from "./useActions";
 
-/** Somebody is being asked what comes somewhere. */
+/** The state of the open step picker. */
 export interface Asked {
   readonly spot: Spot | undefined;
-  /** Where on the screen they look. */
+  /** The screen position to anchor to. */
   readonly at: DOMRect;
-  /** Only which node a wire leads to. */
+  /** Only existing steps are offered, as the target of an edge. */
   readonly isWire: boolean;
 }
 
-/** In place of a field: the button that sends a test message. */
+/** A focus target that means the test message button instead of a field. */
 export const SENDING = "send";
 
 const ids = (all: readonly { readonly id: string }[]) => new Set(all.map(({ id }) => id));
 
-/** Where a wire from a node begins: at the first branch that nothing follows, else at its first one. */
+/** Where a new edge starts: the node's first unconnected branch, or else its first branch. */
 function endOf(graph: Graph, id: string): Ending | undefined {
   const node = graph.nodes.find((each) => each.id === id);
   if (!node || node.type === "sink") return undefined;
   return { from: id, branch: [...openBranches(graph, id), ...branches(node)][0] };
 }
 
-/** Where on the screen a node or an edge is; of one that is out of view, the border of the picture that is nearest to it. */
+/** The screen position of a node or edge, clamped to the canvas bounds. */
 function placeOnScreen(picked: Picked | undefined): DOMRect {
   const [kind, id] = picked && "edge" in picked ? ["edge", picked.edge] : ["node", picked?.node ?? ""];
   const found = document.querySelector(`.react-flow__${kind}[data-id="${CSS.escape(id)}"]`);
@@ -67,7 +67,7 @@ function placeOnScreen(picked: Picked | undefined): DOMRect {
   );
 }
 
-/** What is selected, open and asked in the editor, and everything that can be done there. */
+/** The editor's selection, panel and picker state, and its actions. */
 export function useBench(session: Session) {
   const { id, draft } = session;
   const search = useSearch({ from: "/inside/workflows/$id/edit" });
@@ -78,11 +78,11 @@ export function useBench(session: Session) {
     return search.edge === undefined ? NOTHING : only({ edge: search.edge });
   });
   const [asked, setAsked] = useState<Asked>();
-  /** Kinds of sources and sinks that are being made, by their node. */
+  /** The connector types being created, by node. */
   const [making, setMaking] = useState<Readonly<Record<string, string | undefined>>>({});
-  /** The place of the field that is to have the focus; of a node alone, its first one. */
+  /** The pointer of the field to focus. A node's pointer means its first field. */
   const [wanted, setWanted] = useState<string>();
-  /** Counts what changes a form from outside of it. */
+  /** Incremented when a form's value changes externally. */
   const [round, setRound] = useState(0);
 
   const show = (next: EditorSearch) =>
@@ -119,14 +119,14 @@ export function useBench(session: Session) {
   const select = (next: Selection) => {
     setSelection(next);
     const one = single(next);
-    // What is open follows, so that arrows lead from node to node with their settings in view.
+    // The open panel follows the selection, so that arrow keys step through each node's settings.
     if (one && (search.node ?? search.edge) !== undefined) open(one);
   };
 
   const ask = (isWire: boolean) => {
     const at = single(selection);
     const place = at && ("edge" in at ? at : endOf(now(), at.node));
-    // Nothing comes behind a sink, and a wire begins at a node.
+    // A sink has no outputs, and an edge must start at a node.
     if ((at && !place) || (isWire && (!place || "edge" in place))) return;
     setAsked({ spot: place, at: placeOnScreen(at), isWire });
   };
@@ -142,7 +142,7 @@ export function useBench(session: Session) {
     leave();
   };
 
-  /** What is marked: the note that has the focus, else the nodes, with the notes that stand next to them. */
+  /** The content to copy: the focused note, or else the selected nodes and their adjacent notes. */
   const marked = () => {
     const graph = pictureOf(draft.getState().document);
     const all = notesIn(draft.getState().document["notes"]);
@@ -165,7 +165,10 @@ export function useBench(session: Session) {
   };
 
   const spot = asked?.spot;
-  /** What the picture can do. It stays the same object while nothing is asked: another one draws all nodes anew. */
+  /**
+   * The canvas's editing callbacks. Stable while no picker is open, because a new object re-renders all
+   * nodes.
+   */
   const editing = useMemo((): Editing => {
     const graph = () => graphOf(draft.getState().document);
     const change = (to: (before: Graph) => Graph) => draft.getState().edit(onGraph(to));
@@ -199,7 +202,7 @@ export function useBench(session: Session) {
     editing,
     actions,
     notes: useNotes(draft, canvas),
-    /** Where a node goes that somebody takes from the palette: behind what is selected, or behind the only open end. */
+    /** Where a palette item goes: after the selection, or after the only unconnected output. */
     spotFor: (kind: Kind): Spot | undefined => {
       if (kind.node.type === "source") return undefined;
       const at = single(selection);
@@ -210,7 +213,7 @@ export function useBench(session: Session) {
       );
       return open.length === 1 ? open[0] : undefined;
     },
-    /** Opens a node that somebody has not looked for, and shows where it is. */
+    /** Opens a node and scrolls it into view. */
     lead: (node: string) => {
       setSelection(only({ node }));
       show({ node });
@@ -220,7 +223,7 @@ export function useBench(session: Session) {
     remove: (picked: Picked) => takeOut(only(picked)),
     undo: again(() => draft.temporal.getState().undo()),
     redo: again(() => draft.temporal.getState().redo()),
-    /** Leads to where a problem is. */
+    /** Navigates to a validation error. */
     go: (pointer: string) => {
       const [list, at] = steps(pointer);
       const { nodes, edges } = now();

@@ -1,6 +1,6 @@
 import { useWindowEvent } from "@mantine/hooks";
 
-/** What keys do in the editor. */
+/** The editor's shortcut handlers. */
 export interface EditorKeys {
   readonly add: () => void;
   readonly connect: () => void;
@@ -18,18 +18,21 @@ export interface EditorKeys {
   readonly paste: (text: string) => void;
 }
 
-/** Whether somebody is writing, or in a dialog: then keys are theirs. */
+/** Whether focus is in an input or dialog, which handles its own keys. */
 function isElsewhere(target: EventTarget | null): boolean {
   if (!(target instanceof Element)) return false;
   return target.closest("input, textarea, select, [contenteditable=true], [role=dialog], .picker") !== null;
 }
 
-/** Whether somebody is in the picture, or in nothing within the page: a click beside all nodes gives the page the focus. */
+/** Whether focus is on the canvas or the page itself. Clicking empty canvas focuses the page. */
 const isInPicture = (target: EventTarget | null) =>
   target === document.body ||
   (target instanceof Element && (target.closest(".canvas") ?? target.querySelector(".canvas")) !== null);
 
-/** Lets keys do what the pointer can. Letters count in the picture only; what changes nothing by accident, everywhere. */
+/**
+ * Editor keyboard shortcuts. Single letters work only on the canvas; shortcuts that are hard to trigger by
+ * accident work everywhere.
+ */
 export function useEditorKeys(keys: EditorKeys, mayEdit: boolean): void {
   useWindowEvent("keydown", (event) => {
     const mod = event.ctrlKey || event.metaKey;
@@ -38,7 +41,7 @@ export function useEditorKeys(keys: EditorKeys, mayEdit: boolean): void {
       event.preventDefault();
       run();
     };
-    // These two hold while somebody writes as well.
+    // These two also work while typing.
     if (mod && key === "s") {
       act(keys.save);
       return;
@@ -83,7 +86,7 @@ export function useEditorKeys(keys: EditorKeys, mayEdit: boolean): void {
     event.preventDefault();
   };
   useWindowEvent("copy", (event) => {
-    // Text that is marked is what somebody wants to copy.
+    // Let the browser copy selected text.
     if (isElsewhere(event.target) || document.getSelection()?.toString()) return;
     written(event, keys.copy());
   });

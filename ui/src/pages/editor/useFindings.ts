@@ -7,13 +7,13 @@ import type { Graph } from "../../editor/graph";
 import { printExact, type JsonObject } from "../../format/exact";
 import { steps } from "../../format/place";
 
-/** So long nothing has to change before the draft is checked again. */
+/** Debounce delay before validating the draft. */
 const PAUSE_MS = 400;
 
-/** What is missing or wrong in a draft, by its place in the document. The node decides, as it will when it is published. */
+/** A draft's validation errors by pointer. The server validates it, as it does on publish. */
 export function useFindings(document: JsonObject, enabled: boolean): readonly ProblemAt[] {
   const [settled] = useDebouncedValue(document, PAUSE_MS);
-  // A key is written out at each drawing, which takes a text much less time than a document.
+  // Query keys are serialized on every render, which is much cheaper for a string than for a document.
   const bundle = useMemo(() => printExact({ workflow: settled }), [settled]);
   const { data } = useQuery({
     queryKey: ["findings", bundle],
@@ -28,18 +28,20 @@ export function useFindings(document: JsonObject, enabled: boolean): readonly Pr
   return data ?? NONE;
 }
 
-/** Problems as places in the draft and not in the bundle. */
+/** Makes error pointers relative to the draft instead of the bundle. */
 const ofDraft = ({ problems }: { problems: readonly ProblemAt[] }): readonly ProblemAt[] =>
   problems.map((problem) => ({ ...problem, pointer: problem.pointer.replace(/^\/workflow(?=\/|$)/, "") }));
 
 const NONE: readonly ProblemAt[] = [];
 
-/** The field of a problem's place: a condition that stands alone is the first of a list in the form. */
+/**
+ * Maps an error pointer to its form field. The form shows a single inline condition as the first of a list.
+ */
 export function fieldOf(pointer: string): string {
   return pointer.replace(/^(\/nodes\/\d+\/config)\/(field|operator|value)$/, "$1/conditions/0/$2");
 }
 
-/** How many things are missing or wrong, by node. */
+/** Error counts by node. */
 export function problemsByNode(graph: Graph, problems: readonly ProblemAt[]): ReadonlyMap<string, number> {
   const counts = new Map<string, number>();
   for (const { pointer, warning } of problems) {

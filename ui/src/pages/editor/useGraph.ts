@@ -17,7 +17,7 @@ export interface Shown {
   readonly guarantees: ReadonlyMap<string, Guarantee>;
 }
 
-/** What a draft says, and what follows from it. */
+/** A draft's document and the state derived from it. */
 export function useGraph(draft: DraftStore): Shown {
   const document = useStore(draft, (state) => state.document);
   const graph = pictureOf(document);

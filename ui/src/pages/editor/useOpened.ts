@@ -9,14 +9,14 @@ import { begin, copyOf, ongoing, type Session } from "./session";
 
 export interface Opened {
   readonly session: Session | undefined;
-  /** What is published; absent for a workflow that is not yet. */
+  /** The published workflow; `undefined` if it is new. */
   readonly held: Held | undefined;
   readonly error: unknown;
 }
 
 const empty = (id: string): JsonObject => ({ id, nodes: [], edges: [] });
 
-/** Opens what somebody was at, or what is published, or something new. */
+/** Opens the user's draft, or else the published version, or else a new workflow. */
 export function useOpened(id: string): Opened {
   const { username } = useMe();
   const may = useMay()("saveDraft");
@@ -30,7 +30,7 @@ export function useOpened(id: string): Opened {
   const kept = copy && copy.changedMs > (draft.data?.changedMs ?? 0) ? copy : draft.data;
   const present = held?.view.version;
   const base = kept ? kept.base : present;
-  // A draft is compared with what it began with, which may not be the latest any more.
+  // A draft is compared with its base version, which may no longer be the latest.
   const older = useQuery({
     ...versionQuery(id, base ?? 0),
     enabled: !session && base !== undefined && base !== present,

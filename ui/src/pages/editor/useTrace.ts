@@ -8,11 +8,11 @@ import type { Sample } from "./sample";
 
 export interface Traced {
   readonly trace: Trace;
-  /** Why some nodes could not be gone through. */
+  /** Why some steps could not be traced. */
   readonly problems: readonly ProblemAt[];
 }
 
-/** So long nothing has to be typed before the message is followed again. */
+/** Debounce delay before tracing again. */
 const PAUSE_MS = 120;
 
 const follow = (document: JsonObject, payload: string, signal: AbortSignal) => {
@@ -23,7 +23,7 @@ const follow = (document: JsonObject, payload: string, signal: AbortSignal) => {
 
 async function traced(document: JsonObject, payload: string, signal: AbortSignal): Promise<Traced> {
   const problems: ProblemAt[] = [];
-  // What is wrong with one node may hide what is wrong with the next.
+  // One step's error can mask the next step's.
   for (let rest = document; ;) {
     try {
       return { trace: await follow(rest, payload, signal), problems };
@@ -37,7 +37,7 @@ async function traced(document: JsonObject, payload: string, signal: AbortSignal
   }
 }
 
-/** What the graph as it stands does with a message, soon after each change. */
+/** Traces the sample through the current draft shortly after each change. */
 export function useTrace(document: JsonObject, sample: Sample, enabled: boolean) {
   const [settled] = useDebouncedValue(document, PAUSE_MS);
   const [payload] = useDebouncedValue(sample.payload, PAUSE_MS);

@@ -5,7 +5,7 @@ import { Page } from "../../parts/Page";
 import { errorText } from "../../text/errors";
 import { blocks, errorPage } from "./pages";
 
-/** What an error's code means, and what to do: the page of the documentation, which is built in. */
+/** The built-in documentation page for an error code. */
 export function ErrorPage() {
   const { code } = useParams({ from: "/inside/errors/$code" });
   const page = errorPage(code);

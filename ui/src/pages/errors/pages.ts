@@ -8,17 +8,17 @@ const PAGES = new Map(
   Object.entries(files).map(([path, text]) => [path.slice(path.lastIndexOf("/") + 1, -3), text]),
 );
 
-/** What the documentation says of an error, as Markdown. */
+/** The Markdown documentation for an error code. */
 export const errorPage = (code: string): string | undefined => PAGES.get(code);
 
-/** A piece of such a page: these have headings and paragraphs, and nothing else. */
+/** A heading or paragraph. Error pages contain nothing else. */
 export interface Block {
-  /** How deep a heading is; 0 is a paragraph. */
+  /** The heading level, or 0 for a paragraph. */
   readonly depth: number;
   readonly text: string;
 }
 
-/** Takes a page apart. Links lead to other parts of the documentation, so only their words stay. */
+/** Splits a page into blocks. Links point to the rest of the manual, so only their text is kept. */
 export function blocks(markdown: string): Block[] {
   return markdown
     .trim()

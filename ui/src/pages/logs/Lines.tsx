@@ -10,7 +10,7 @@ import { logs as words } from "../../text/logs";
 import { text } from "../../text/en";
 import "./logs.css";
 
-/** Within so many pixels of the end one counts as being there. */
+/** Within this many pixels of the bottom counts as scrolled to the end. */
 const END_PX = 24;
 
 const LOOKS: Readonly<Record<LogLevel, { color: string; shape: string }>> = {
@@ -27,7 +27,7 @@ interface Props {
   resume: () => void;
 }
 
-/** Lines in a window of their own. It follows while it is at the end; whoever scrolls up holds it still. */
+/** A scrollable log view. It follows new lines while at the bottom, and pauses when scrolled up. */
 export function Lines({ lines, follows, pause, resume }: Props) {
   const place = useRef<HTMLDivElement>(null);
   // eslint-disable-next-line react-hooks/incompatible-library -- The compiler is not used.
@@ -85,7 +85,7 @@ export function Lines({ lines, follows, pause, resume }: Props) {
   );
 }
 
-/** The message without the workflow, which stands before it. */
+/** The message without its workflow field, which is shown separately. */
 function said({ message, workflow }: LogLine): string {
   return workflow == null ? message : message.replace(` workflow=${workflow}`, "");
 }

@@ -24,7 +24,7 @@ import { useTail } from "./useTail";
 
 type Go = (change: (before: LogSearch) => LogSearch) => void;
 
-/** What this node writes, as it writes it. */
+/** This node's live log. */
 export function LogsPage() {
   const search = useSearch({ from: "/inside/logs" });
   const navigate = useNavigate();

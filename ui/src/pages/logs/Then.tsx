@@ -11,7 +11,7 @@ import { holding } from "./tail";
 
 const still = () => undefined;
 
-/** What the node wrote within a minute of the past. */
+/** The log lines from one minute in the past. */
 export function Then({ search, at, onEnd }: { search: LogSearch; at: number; onEnd: () => void }) {
   const { level, workflow, text = "" } = search;
   const filter = { ...(level ? { level } : {}), ...(workflow === undefined ? {} : { workflow }) };

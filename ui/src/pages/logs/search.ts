@@ -1,16 +1,16 @@
 import { said } from "../../app/address";
 import { LEVELS, type LogFilter, type LogLevel } from "../../api/logs";
 
-/** What the address of the page says. */
+/** The page's URL state. */
 export interface LogSearch extends LogFilter {
   readonly text?: string;
-  /** The minute that is looked at, by a moment in it in milliseconds since 1970; without one the end is followed. */
+  /** An instant in the minute to show, in Unix milliseconds. Unset means live tail. */
   readonly at?: number;
 }
 
 const isLevel = (value: unknown): value is LogLevel => LEVELS.some((level) => level === value);
 
-/** Takes over what makes sense of an address. */
+/** Parses the URL state, ignoring invalid values. */
 export function logSearch(search: Record<string, unknown>): LogSearch {
   const { level } = search;
   const at = Number(search["at"]);

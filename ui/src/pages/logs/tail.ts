@@ -1,18 +1,18 @@
 import type { LogLine } from "../../api/logs";
 
-/** So many lines the page holds; the oldest make room. */
+/** Maximum lines kept. The oldest are evicted. */
 export const HELD_MAX = 5000;
 
-/** The lines that are read, and those that wait until the reader is at the end again. */
+/** The visible lines, and those buffered while the tail is paused. */
 export interface Tail {
   readonly lines: readonly LogLine[];
   readonly waiting: readonly LogLine[];
   readonly follows: boolean;
-  /** Lines that the node wrote faster than it could send them. */
+  /** Lines that the node logged faster than it could stream. */
   readonly missed: number;
-  /** The number that the node's next line will get, as far as is known. */
+  /** The expected sequence number of the next line. */
   readonly next: number;
-  /** Whether the node was started anew while the page was open: its numbers begin again. */
+  /** Whether the node restarted while the page was open, which resets sequence numbers. */
   readonly restarted: boolean;
 }
 
@@ -31,7 +31,7 @@ function joined(before: readonly LogLine[], more: readonly LogLine[]): readonly 
   return fresh.length === 0 ? before : [...before, ...fresh];
 }
 
-/** Takes over lines. While somebody reads further up, nothing that is shown moves: they wait. */
+/** Adds lines. While paused they are buffered, so that the visible lines do not move. */
 export function arrived(tail: Tail, more: readonly LogLine[]): Tail {
   const next = Math.max(tail.next, (more.at(-1)?.sequence ?? -1) + 1);
   if (tail.follows) {
@@ -44,16 +44,16 @@ export function arrived(tail: Tail, more: readonly LogLine[]): Tail {
   return { ...tail, next, waiting: waiting.slice(over), missed: tail.missed + over };
 }
 
-/** Takes over what the node answered when it was asked for its lines. */
+/** Applies the response of a catch-up request. */
 export function caughtUp(tail: Tail, answer: { data: readonly LogLine[]; next: number }): Tail {
-  // Numbers that went back are of another start of the node.
+  // A lower sequence number means that the node restarted.
   if (answer.next < tail.next) {
     return { ...EMPTY, lines: answer.data, next: answer.next, restarted: true };
   }
   return { ...arrived(tail, answer.data), next: answer.next };
 }
 
-/** Shows what has waited, and follows the end again. */
+/** Shows the buffered lines and resumes following. */
 export function resumed(tail: Tail): Tail {
   return {
     ...tail,
@@ -63,12 +63,12 @@ export function resumed(tail: Tail): Tail {
   };
 }
 
-/** Holds still. */
+/** Pauses following. */
 export function paused(tail: Tail): Tail {
   return { ...tail, follows: false };
 }
 
-/** Lines that hold a text, in any letters. */
+/** The lines that contain a text, ignoring case. */
 export function holding(lines: readonly LogLine[], text: string): readonly LogLine[] {
   const wanted = text.toLowerCase();
   if (wanted === "") return lines;

@@ -4,20 +4,20 @@ import { arrived, caughtUp, EMPTY, paused, resumed, type Tail } from "./tail";
 
 interface Followed {
   readonly tail: Tail;
-  /** Whether the first lines have come. */
+  /** Whether the first lines have loaded. */
   readonly isLoaded: boolean;
   readonly error: unknown;
-  /** Since when nothing is heard, in milliseconds since 1970. */
+  /** When the stream disconnected, in Unix milliseconds. */
   readonly lostAtMs: number | undefined;
   readonly pause: () => void;
   readonly resume: () => void;
   readonly reload: () => void;
 }
 
-/** So long after a refusal the stream is opened anew. */
+/** Reconnect delay after an error response. */
 const AGAIN_MS = 3_000;
 
-/** Follows the node's log by a stream of its own, which ends with the page. */
+/** Tails the node's log over a dedicated stream that closes on unmount. */
 export function useTail({ level, workflow }: LogFilter): Followed {
   const [tail, setTail] = useState(EMPTY);
   const [isLoaded, setLoaded] = useState(false);
@@ -39,7 +39,7 @@ export function useTail({ level, workflow }: LogFilter): Followed {
     let source: EventSource | undefined;
     let timer: ReturnType<typeof setTimeout> | undefined;
 
-    // The stream is open before the question is asked: what is written between the two comes twice rather than never.
+    // The stream opens before this request, so lines logged in between are duplicated instead of lost.
     const ask = async () => {
       try {
         const answer = await readLogs(filter, 0);
@@ -59,7 +59,7 @@ export function useTail({ level, workflow }: LogFilter): Followed {
       };
       source.onerror = () => {
         setLostAtMs((before) => before ?? Date.now());
-        // A refusal ends the stream for good; the question tells why.
+        // An error response closes the stream permanently. The request reveals the reason.
         if (source?.readyState !== EventSource.CLOSED) return;
         void ask();
         timer = setTimeout(open, AGAIN_MS);

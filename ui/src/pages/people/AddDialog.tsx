@@ -7,7 +7,7 @@ import { Failure } from "../../parts/Failure";
 import { FormDialog } from "../../parts/FormDialog";
 import { peopleText } from "../../text/people";
 
-/** Adds a person. */
+/** Adds a user. */
 export function AddDialog({ onClose }: { onClose: () => void }) {
   const client = useQueryClient();
   const [username, setUsername] = useState("");

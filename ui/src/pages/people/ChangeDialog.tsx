@@ -22,7 +22,7 @@ const FIELDS = [
   [form.disabled, (person: Person) => (person.disabled ? "yes" : "no")],
 ] as const;
 
-/** Changes what a person is called and may do, based on the version that was read when it was opened. */
+/** Edits a user's details and role, based on the version loaded when the dialog opened. */
 export function ChangeDialog({ who, onClose }: { who: string; onClose: () => void }) {
   const query = useQuery(personQuery(who));
   if (query.data) return <ChangeForm person={query.data.document} onClose={onClose} />;

@@ -4,7 +4,7 @@ import { resetFactor } from "../../api/factor";
 import { Confirm } from "../../parts/Confirm";
 import { peopleText } from "../../text/people";
 
-/** Lets somebody in again who has lost their second factor. */
+/** Resets two-factor authentication for a user who has lost their device. */
 export function FactorDialog({ who, onClose }: { who: string; onClose: () => void }) {
   const reset = useMutation({
     mutationFn: () => resetFactor(who),

@@ -7,7 +7,7 @@ import { Failure } from "../../parts/Failure";
 import { FormDialog } from "../../parts/FormDialog";
 import { peopleText } from "../../text/people";
 
-/** Gives somebody a new password, and says what ends with it. */
+/** Resets a user's password and explains the consequences. */
 export function PasswordDialog({ who, onClose }: { who: string; onClose: () => void }) {
   const [password, setPassword] = useState("");
   const reset = useMutation({

@@ -24,7 +24,7 @@ import type { PeopleSearch } from "./search";
 
 const route = getRouteApi("/inside/people");
 
-/** Who may do what here. */
+/** The user management page. */
 export function PeoplePage() {
   const navigate = route.useNavigate();
   const may = useMay();

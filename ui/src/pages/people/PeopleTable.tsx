@@ -9,7 +9,7 @@ import type { Dialog } from "./search";
 
 type Open = (dialog: Dialog, who: string) => void;
 
-/** People of one page. */
+/** One page of users. */
 export function PeopleTable({ people, onOpen }: { people: readonly Person[]; onOpen: Open }) {
   const { columns: words } = peopleText;
   const columns: Column<Person>[] = [

@@ -4,7 +4,7 @@ import { personQuery, removePerson, tokensQuery } from "../../api/people";
 import { Confirm } from "../../parts/Confirm";
 import { peopleText } from "../../text/people";
 
-/** Removes a person, after saying what goes with them. */
+/** Deletes a user after confirmation. */
 export function RemoveDialog({ who, onClose }: { who: string; onClose: () => void }) {
   const client = useQueryClient();
   const person = useQuery(personQuery(who));

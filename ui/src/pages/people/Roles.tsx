@@ -1,7 +1,7 @@
 import { Paper, SimpleGrid, Stack, Text, Title } from "@mantine/core";
 import { peopleText } from "../../text/people";
 
-/** The roles in plain words. */
+/** Explains each role's permissions. */
 export function Roles() {
   const { title, note, table, columns } = peopleText.roles;
   return (

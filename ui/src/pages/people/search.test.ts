@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { peopleSearch } from "./search";
 
-/** Every member is named: the router would keep what was given of one that is not. */
+/** Every key is listed, because the router keeps the raw value of omitted keys. */
 const nothing = { page: undefined, search: undefined, open: undefined, who: undefined };
 
 test("the address of the people page is read, and nonsense in it is left out", () => {

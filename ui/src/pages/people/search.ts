@@ -1,10 +1,10 @@
-/** What the address of the people page holds. */
+/** The page's URL state. */
 export interface PeopleSearch {
   readonly page?: number | undefined;
   readonly search?: string | undefined;
-  /** The dialog that is open. */
+  /** The open dialog. */
   readonly open?: Dialog | undefined;
-  /** Whom it is about. */
+  /** The user that the dialog applies to. */
   readonly who?: string | undefined;
 }
 
@@ -13,12 +13,12 @@ const DIALOGS = ["add", "change", "password", "factor", "remove"] as const;
 export type Dialog = (typeof DIALOGS)[number];
 
 const said = (value: unknown): string | undefined =>
-  // The router reads digits as a number.
+  // The router parses digits as a number.
   (typeof value === "string" && value !== "") || typeof value === "number" ? String(value) : undefined;
 
 /**
- * Reads it. What makes no sense is said to be absent, member by member: the router keeps what it was given of members
- * that are not mentioned.
+ * Parses the URL state. Invalid values are explicitly set to `undefined`, because the router keeps the raw
+ * value of omitted keys.
  */
 export function peopleSearch(given: Record<string, unknown>): PeopleSearch {
   const page = Number(given["page"]);

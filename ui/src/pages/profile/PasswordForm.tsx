@@ -7,7 +7,7 @@ import { useMe } from "../../app/session";
 import { Failure } from "../../parts/Failure";
 import { profileText } from "../../text/people";
 
-/** Changes one's own password. */
+/** Changes the current user's password. */
 export function PasswordForm() {
   const me = useMe();
   const [current, setCurrent] = useState("");
@@ -29,7 +29,7 @@ export function PasswordForm() {
       }}
     >
       <Stack gap="sm" maw={360}>
-        {/* Password managers look here for whose password it is. */}
+        {/* Password managers read the username from here. */}
         <input type="hidden" name="username" autoComplete="username" value={me.username} />
         <PasswordInput
           label={words.current}

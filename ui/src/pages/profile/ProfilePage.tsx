@@ -9,7 +9,7 @@ import { SecondFactor } from "./SecondFactor";
 import { Sessions } from "./Sessions";
 import { Tokens } from "./Tokens";
 
-/** One's own account. */
+/** The current user's account page. */
 export function ProfilePage() {
   const me = useMe();
   const words = profileText.me;

@@ -10,7 +10,7 @@ import { profileText } from "../../text/people";
 
 const words = profileText.factor;
 
-/** Codes of an app beside the password: begun, confirmed with the first one, ended. */
+/** Sets up, confirms and disables TOTP two-factor authentication. */
 export function SecondFactor() {
   const query = useQuery(factorQuery);
   const [spare, setSpare] = useState<readonly string[]>();

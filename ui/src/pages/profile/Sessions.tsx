@@ -16,7 +16,7 @@ import { profileText } from "../../text/people";
 
 const words = profileText.sessions;
 
-/** One's own open sessions. Each can be ended alone, or all at once. */
+/** The current user's sessions, which can be ended individually or all at once. */
 export function Sessions() {
   const me = useMe();
   const query = useQuery(sessionsQuery);

@@ -27,7 +27,7 @@ type End = keyof typeof words.ends;
 const AREAS = Object.entries(words.areas).map(([value, label]) => ({ value, label }));
 const ENDS = Object.entries(words.ends).map(([value, label]) => ({ value, label }));
 
-/** Makes a token, and shows it this once. */
+/** Creates a token and shows it once. */
 export function TokenDialog({ onClose }: { onClose: () => void }) {
   const client = useQueryClient();
   const me = useMe();
@@ -36,7 +36,7 @@ export function TokenDialog({ onClose }: { onClose: () => void }) {
   const [scopes, setScopes] = useState<Scope[]>([]);
   const [end, setEnd] = useState<End>("90");
   const make = useMutation({
-    // Nothing but this dialog ever holds it.
+    // The token must not outlive this dialog in the cache.
     gcTime: 0,
     mutationFn: () =>
       makeToken({
@@ -93,7 +93,7 @@ export function TokenDialog({ onClose }: { onClose: () => void }) {
   );
 }
 
-/** The token. It closes only by its button: a slip must not lose what cannot be shown again. */
+/** Shows the token. Only the button closes the dialog, because the token cannot be shown again. */
 function Once({ token, onClose }: { token: string; onClose: () => void }) {
   return (
     <Modal

@@ -19,7 +19,7 @@ import { TokenDialog } from "./TokenDialog";
 const words = profileText.tokens;
 const route = getRouteApi("/inside/profile");
 
-/** API tokens: one's own, and for administrators everybody's. */
+/** The current user's API tokens. Administrators can see everyone's. */
 export function Tokens() {
   const me = useMe();
   const { tokens: whose } = route.useSearch();

@@ -7,13 +7,13 @@ import { Failure } from "../../parts/Failure";
 import { FormDialog } from "../../parts/FormDialog";
 import { schemaText as text } from "../../text/schemas";
 
-/** Registers a schema, or another version of one. */
+/** Registers a schema or a new version. */
 export function RegisterDialog({
   before,
   onDone,
   onClose,
 }: {
-  /** The schema that gets another version. */
+  /** The schema to add a version to. */
   before?: SchemaView;
   onDone: (id: string) => void;
   onClose: () => void;

@@ -22,7 +22,7 @@ import { text as base } from "../../text/en";
 import { schemaText as text } from "../../text/schemas";
 import { RegisterDialog } from "./RegisterDialog";
 
-/** One schema with its versions. */
+/** A schema and its versions. */
 export function SchemaPage() {
   const { id } = useParams({ from: "/inside/schemas/$id" });
   const query = useQuery(schemaQuery(id));
@@ -74,7 +74,7 @@ function UsedBy({ id }: { id: string }) {
   );
 }
 
-/** JSON that came on one line, on several; anything else as it was written. */
+/** Indents single-line JSON. Anything else is unchanged. */
 function readable(schema: string): string {
   try {
     return schema.trim().includes("\n") ? schema : printExact(parseExact(schema));
@@ -83,7 +83,7 @@ function readable(schema: string): string {
   }
 }
 
-/** What a version says, and what it changed. */
+/** A version's content and diff. */
 function Versions({ versions }: { versions: readonly SchemaVersion[] }) {
   const [chosen, setChosen] = useState<string>();
   const at = Math.max(

@@ -17,7 +17,7 @@ import { text as base } from "../../text/en";
 import { schemaText as text } from "../../text/schemas";
 import { RegisterDialog } from "./RegisterDialog";
 
-/** All schemas that are registered. */
+/** The list of registered schemas. */
 export function SchemasPage() {
   const search = useSearch({ from: "/inside/schemas" });
   const query = useQuery(schemasQuery(pageOf(search)));

@@ -12,7 +12,7 @@ import { draftOf, shownOf, type Draft } from "./notification";
 const words = alertsText.settings;
 const NAME = "notification_settings";
 
-/** Where alerts are told. */
+/** The notification channel settings. */
 export function Notifications() {
   const query = useQuery(settingsQuery);
   return (
@@ -25,7 +25,7 @@ export function Notifications() {
         <Loaded query={query}>
           {(all) => {
             const setting = all.find(({ name }) => name === NAME);
-            // What was saved elsewhere is a form of its own.
+            // Reset the form when the setting is saved elsewhere.
             return <Form key={setting?.etag ?? "none"} setting={setting} />;
           }}
         </Loaded>

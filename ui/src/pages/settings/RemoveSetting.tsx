@@ -4,7 +4,7 @@ import { removeSetting, settingsQuery, type Setting } from "../../api/settings";
 import { Confirm } from "../../parts/Confirm";
 import { settingsText } from "../../text/settings";
 
-/** Puts a setting back to its default. */
+/** Resets a setting to its default. */
 export function RemoveSetting({ setting, onClose }: { setting: Setting; onClose: () => void }) {
   const client = useQueryClient();
   const { name, etag } = setting;

@@ -26,16 +26,16 @@ const FIELDS = [[words.what, (setting: Setting) => brief(setting.value)]] as con
 
 type Kind = "text" | "json";
 
-/** The value as it is first shown: a secret never is. */
+/** The initial input value. Secrets are never shown. */
 function firstOf(setting: Setting | undefined): { kind: Kind; text: string } {
   if (!setting || isSecret(setting.value)) return { kind: "text", text: "" };
   return shown(setting.value);
 }
 
-/** Makes a setting, changes one, or replaces one that is a secret. */
+/** Creates or edits a setting, or replaces a secret. */
 export function SettingDialog({ setting, onClose }: { setting: Setting | undefined; onClose: () => void }) {
   const client = useQueryClient();
-  // The list goes on while it is open; the edit keeps what it began with.
+  // The list keeps refreshing, but the edit stays tied to its initial version.
   const [began, setBegan] = useState(setting);
   const [name, setName] = useState(setting?.name ?? "");
   const [{ kind, text: value }, setValue] = useState(() => firstOf(setting));

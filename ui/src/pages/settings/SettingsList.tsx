@@ -17,7 +17,7 @@ import type { SettingsSearch } from "./search";
 const words = settingsText.list;
 const route = getRouteApi("/inside/settings");
 
-/** Settings that are not at their default. */
+/** Settings that differ from their defaults. */
 export function SettingsList() {
   const { search, open, name } = route.useSearch();
   const navigate = route.useNavigate();
@@ -138,7 +138,7 @@ function Actions({ setting, onOpen }: { setting: Setting; onOpen: Open }) {
   );
 }
 
-/** The value; of a secret only that it is set (D12). */
+/** A setting's value. For a secret, shows only that it is set (D12). */
 function Value({ setting }: { setting: Setting }) {
   if (!isSecret(setting.value)) return <Code>{brief(setting.value)}</Code>;
   return (

@@ -12,7 +12,7 @@ import { Database } from "./Database";
 import { Notifications } from "./Notifications";
 import { SettingsList } from "./SettingsList";
 
-/** What this node is, where the metadata is, and settings of the platform. */
+/** Node information, the metadata store and platform settings. */
 export function SettingsPage() {
   return (
     <Page title={settingsText.title}>

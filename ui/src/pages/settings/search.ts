@@ -1,4 +1,4 @@
-/** What the address of the settings page holds. */
+/** The page's URL state. */
 export interface SettingsSearch {
   readonly search?: string | undefined;
   readonly open?: "add" | "change" | "remove" | undefined;
@@ -8,7 +8,7 @@ export interface SettingsSearch {
 const said = (value: unknown): string | undefined =>
   (typeof value === "string" && value !== "") || typeof value === "number" ? String(value) : undefined;
 
-/** Reads it; what makes no sense is said to be absent, or the router would keep it. */
+/** Parses the URL state. Invalid values are explicitly set to `undefined`, or the router would keep them. */
 export function settingsSearch(given: Record<string, unknown>): SettingsSearch {
   const name = said(given["name"]);
   const open = (["add", "change", "remove"] as const).find((dialog) => dialog === given["open"]);

@@ -9,7 +9,7 @@ import { text } from "../../text/en";
 import { Door } from "../Door";
 
 export function SetupPage() {
-  // Behind the `#` it is sent to no server.
+  // The token is in the URL fragment, which is never sent to a server.
   const given = useLocation({ select: (location) => location.hash }) || undefined;
   const navigate = useNavigate();
   const client = useQueryClient();

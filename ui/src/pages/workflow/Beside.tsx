@@ -27,7 +27,7 @@ interface Props {
   readonly onPath: (path: Path | undefined) => void;
 }
 
-/** What is open beside the graph: a message on its way, the messages of an edge, or a node. */
+/** The side panel: a message trace, an edge's live tap, or a step's status. */
 export function Beside({ id, graph, store, search, onPath }: Props) {
   const { open } = useGo(id);
   const close = () => open({});
@@ -67,7 +67,7 @@ export function Beside({ id, graph, store, search, onPath }: Props) {
   );
 }
 
-/** The messages of an edge; one of them can be followed, and the others are there again afterwards. */
+/** An edge's live tap. Its rows are preserved while one message is being traced. */
 function Tapped({ id, edge, search, onPath }: Pick<Props, "id" | "search" | "onPath"> & { edge: GraphEdge }) {
   const { change } = useGo(id);
   const [followed, setFollowed] = useState<Followed>();

@@ -10,7 +10,10 @@ import { liveText } from "../../text/live";
 
 const text = liveText.causes;
 
-/** What holds a workflow up: since when, how often, and the ways on from there. Of one alone the sentence above says the rest. */
+/**
+ * A workflow's current errors, with timing, counts and links. A single error's text is already in the
+ * headline.
+ */
 export function Causes({
   causes,
   onShow,

@@ -40,7 +40,7 @@ import { useWay, type Followed } from "./journey/useWay";
 
 const text = workflowText.entry;
 
-/** Where messages go in, for sources that are pushed to; nothing for others. */
+/** The endpoints of a workflow's push sources. */
 export function Entry({ workflow, document }: { workflow: Workflow; document: JsonObject }) {
   const named = graphOf(document).nodes.flatMap((node) => (node.type === "source" && node.ref_id) || []);
   const sources = useQueries({ queries: [...new Set(named)].map((id) => connectionQuery("sources", id)) });
@@ -55,14 +55,14 @@ export function Entry({ workflow, document }: { workflow: Workflow; document: Js
   ));
 }
 
-/** Where in the log everything stands that was accepted until now: before the next one. */
+/** The log position after everything accepted so far. */
 async function placeBehind(id: string): Promise<NonNullable<Followed["place"]>> {
   const status = await readStatus(id).catch(() => undefined);
   const seq = status?.next == null ? undefined : status.next - 1;
   return { seq, epoch: status?.epoch ?? undefined };
 }
 
-/** Sends a message as any sender would, and says what became of it. */
+/** Sends a test message like a real client, and shows its outcome. */
 export function Send({
   workflow,
   entry,
@@ -74,11 +74,11 @@ export function Send({
   workflow: Workflow;
   entry: EntryPoint;
   title?: string;
-  /** It is what somebody wants to do now. */
+  /** Whether this is the user's next action and should receive focus. */
   isNext?: boolean;
-  /** The message that is there to be sent, until somebody changes it. */
+  /** The initial message body. */
   first?: string;
-  /** Told of each message that was taken. */
+  /** Called for each accepted message. */
   onSent?: (body: string) => void;
 }) {
   const { id } = workflow;
@@ -88,7 +88,7 @@ export function Send({
   const { data: address, error } = useQuery(addressQuery(entry.source));
   const send = useMutation({
     mutationFn: async (): Promise<{ accepted: Followed } | { refused: unknown }> => {
-      // A source that refuses a secret says 401 too; that is an answer, and not the end of the session.
+      // A source also returns 401 for a wrong secret, which does not mean that the session expired.
       try {
         const at = await client.query(addressQuery(entry.source));
         const message = messageOf(entry, await sendTest(entry, at, body, secret), body);
@@ -183,7 +183,7 @@ function Copied({ label, value }: { label: string; value: string }) {
   );
 }
 
-/** That it was accepted is one fact; what became of it at each sink is another. */
+/** Shows that a message was accepted and, separately, its delivery status at each sink. */
 function Accepted({ id, sent }: { id: string; sent: Followed }) {
   const { known } = useWay(id, sent);
   return (

@@ -10,7 +10,7 @@ import classes from "./live.module.css";
 
 const text = workflowText.facts;
 
-/** What is saved, what runs, and under whom: facts beside each other, on as few lines as there is room for. */
+/** The saved version, live version and owner, laid out compactly. */
 export function Facts({ held }: { held: Held }) {
   const { view } = held;
   const pulse = useLive((live) => live.pulses[view.id]);

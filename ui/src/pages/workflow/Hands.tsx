@@ -14,11 +14,11 @@ interface Props {
   readonly workflow: string;
   readonly sink: Status["sinks"][number];
   readonly name: string;
-  /** The number that the next message gets. */
+  /** The sequence number of the next message. */
   readonly next: number | null | undefined;
 }
 
-/** What a person can do to a sink at three in the morning. */
+/** Sink controls: pause, resume, retry and skip. */
 export function Hands({ workflow, sink, name, next }: Props) {
   const [asked, setAsked] = useState<{ until: number; waiting: number }>();
   const act = useMutation({

@@ -9,7 +9,7 @@ import { Causes } from "./Causes";
 import { Undelivered } from "./Undelivered";
 import { useGo } from "./useGo";
 
-/** How the workflow is, in one sentence, and below it what holds it up. */
+/** The workflow's status summary, followed by its current errors. */
 export function Headline({ workflow, graph }: { workflow: Workflow; graph: Graph }) {
   const [judged] = useJudged([workflow]);
   const { open } = useGo(workflow.id);
@@ -24,7 +24,7 @@ export function Headline({ workflow, graph }: { workflow: Workflow; graph: Graph
     <Paper withBorder p="sm" data-standing={verdict.standing} data-testid="headline">
       <Stack gap="xs">
         <Group gap="xs">
-          {/* Said when it changes; the figures beside it change all the time. */}
+          {/* Only the status is announced, because the adjacent metrics change constantly. */}
           <span role="status">
             <StandingBadge standing={verdict.standing} />
           </span>

@@ -4,7 +4,7 @@ import { focusField } from "../../forms/focus";
 import { Problems } from "../../forms/Problems";
 import { workflowText } from "../../text/workflows";
 
-/** What the node has to say of the version that is saved. */
+/** Validation results for the saved version. */
 export function Known({ held: { view, etag } }: { held: Held }) {
   const { data } = useQuery(findingsQuery(view.id, etag));
   return data ? (

@@ -27,7 +27,7 @@ const NoteList = lazy(() => import("../../canvas/NoteList").then((module) => ({ 
 
 const text = liveText.picture;
 
-/** The graph of the version that runs, or of the saved one where none does. */
+/** The live version's graph, or the saved version's if none is live. */
 function useRunning({ view, document }: Held) {
   const { id, version, active } = view;
   const told = useLive((live) => live.pulses[id]?.status.version) ?? view.status?.version;
@@ -40,7 +40,7 @@ function useRunning({ view, document }: Held) {
   return { runs, graph };
 }
 
-/** What a workflow does at this moment: its graph with values, what takes its edges, and what has changed. */
+/** The live view: graph with metrics, live taps and history. */
 export function Live({
   held,
   search,
@@ -48,13 +48,13 @@ export function Live({
 }: {
   held: Held;
   search: WorkflowSearch;
-  /** Where messages go in. */
+  /** The source endpoints. */
   children: ReactNode;
 }) {
   const { id, version } = held.view;
   const { open, change } = useGo(id);
   const { runs, graph } = useRunning(held);
-  // What people remark holds as soon as it is saved, whichever version runs.
+  // Notes come from the saved version, whichever version is live.
   const notes = held.document["notes"];
   const store = useValuesStore();
   const [path, setPath] = useState<Path>();
@@ -121,7 +121,7 @@ export function Live({
   );
 }
 
-/** How old the values are, once nothing is heard any more. */
+/** Shows the age of the values once updates stop. */
 function Age({ id }: { id: string }) {
   const atMs = useLive((live) => live.pulses[id]?.status.at_ms);
   const now = useNow();

@@ -5,7 +5,7 @@ import { text } from "../../text/en";
 const canFocus = (element: Element | null): element is HTMLElement | SVGElement =>
   element instanceof HTMLElement || element instanceof SVGElement;
 
-/** Beside the graph, never over it. Whoever opens it is in it, and after Esc again where they were. */
+/** A panel next to the graph, never over it. It takes focus when opened and restores it on Esc. */
 export function Panel({
   title,
   onClose,
@@ -18,7 +18,7 @@ export function Panel({
   const place = useRef<HTMLDivElement>(null);
   useEffect(() => {
     const before = document.activeElement;
-    // Whoever has come by an address has opened nothing, but wants to see it: on a phone it stands below the graph.
+    // When opened from a link, scroll it into view: on a phone it is below the graph.
     if (before === document.body || !canFocus(before)) {
       const top = place.current?.getBoundingClientRect().top ?? 0;
       if (top > window.innerHeight) place.current?.scrollIntoView({ block: "center" });

@@ -22,7 +22,7 @@ import { Hands } from "./Hands";
 const text = workflowText.sinks;
 type SinkState = Status["sinks"][number];
 
-/** Each sink by itself: what waits for it, how fast it takes, and why it does not. */
+/** Each sink's backlog, throughput and error. */
 export function Sinks({ workflow }: { workflow: Workflow }) {
   const pulse = useLive((live) => live.pulses[workflow.id]);
   const now = useNow();
@@ -70,7 +70,7 @@ export function Sinks({ workflow }: { workflow: Workflow }) {
   );
 }
 
-/** Its name is the way to its page; beside it stands which one it is. */
+/** A sink's name as a link, with its description. */
 const Name = memo(function Name({ id, type }: Pick<SinkState, "id" | "type">) {
   const { data } = useQuery(connectionQuery("sinks", id));
   const { title, more } = namesOf(data?.document ?? { id });
@@ -86,7 +86,7 @@ const Name = memo(function Name({ id, type }: Pick<SinkState, "id" | "type">) {
   );
 });
 
-/** How it does, and what it says where it takes nothing. */
+/** A sink's state, and its error if it is not writing. */
 function State({ status, sink }: { status: Status; sink: SinkState }) {
   const { standing, reason } = doingOf(status, sink, useNow());
   const said = sink.paused ? handsText.paused : (reason ?? (sink.lagging ? text.lagging : undefined));

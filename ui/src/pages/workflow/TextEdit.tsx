@@ -6,7 +6,7 @@ import { workflowText } from "../../text/workflows";
 
 const text = workflowText.text;
 
-/** The published document as text; it is changed where everything of a workflow is. */
+/** The published document as JSON, with a link to edit it in the editor. */
 export function TextEdit({ held }: { held: Held }) {
   return (
     <>

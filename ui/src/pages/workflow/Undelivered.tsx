@@ -11,13 +11,13 @@ import { byCount, narrowed } from "../dead-letters/letters";
 
 const text = liveText.causes;
 
-/** So many causes are named; the page of dead letters has them all. */
+/** Maximum causes shown. The dead letters page lists all of them. */
 const SHOWN = 3;
 
-/** So often they are asked for again, for whoever leaves the page open. */
+/** Polling interval. */
 const AGAIN_MS = 30_000;
 
-/** What a workflow has not delivered: where it failed, since when and why, each the way to its dead letters. */
+/** A workflow's dead letter causes, each linked to its dead letters. */
 export function Undelivered({ workflow, letters }: { workflow: string; letters: number }) {
   const { data } = useQuery({ ...causesQuery(workflow), refetchInterval: AGAIN_MS });
   const nameOf = useNameOf();

@@ -15,7 +15,7 @@ import type { WorkflowSearch } from "./search";
 
 const text = workflowText.versions;
 
-/** What the workflow was: who saved what, why and when; what differs; and the way back. */
+/** The version history, with diffs and rollback. */
 export function Versions({
   held,
   runs,
@@ -28,7 +28,7 @@ export function Versions({
   const { id, version: saved } = held.view;
   const query = useQuery(versionsQuery(id));
   const navigate = useNavigate();
-  // What somebody has looked at: a later version must not be rolled back over without them knowing.
+  // The state that the user reviewed. A rollback must not silently override a newer version.
   const [asked, setAsked] = useState<{ version: number; etag: string; saved: number }>();
   const compare = (from: number, to: number) =>
     void navigate({
@@ -212,7 +212,7 @@ function Between({ id, from, to }: { id: string; from: number; to: number }) {
   );
 }
 
-/** Saves an old version anew, if nobody has saved another one since it was looked at (D2). */
+/** Saves an old version as a new one, unless the workflow changed since it was reviewed (D2). */
 function RollBack({
   id,
   version,
@@ -235,7 +235,7 @@ function RollBack({
       notifications.show({ message: text.done(version) });
       onClose();
     },
-    // Whatever came of it, what is shown must be what is there now.
+    // Refresh on success and on failure, to show the current state.
     onSettled: () =>
       Promise.all([
         client.invalidateQueries({ queryKey: ["workflow", id] }),

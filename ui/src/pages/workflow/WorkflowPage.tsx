@@ -28,7 +28,7 @@ const Messages = lazy(() => import("./messages/Messages").then((module) => ({ de
 const Versions = lazy(() => import("./Versions").then((module) => ({ default: module.Versions })));
 const TextEdit = lazy(() => import("./TextEdit").then((module) => ({ default: module.TextEdit })));
 
-/** One workflow: how it is, what it does, what it was. */
+/** The workflow detail page. */
 export function WorkflowPage() {
   const { id } = useParams({ from: "/inside/workflows/$id" });
   const search = useSearch({ from: "/inside/workflows/$id" });

@@ -4,24 +4,24 @@ import { Problem, type ProblemBody } from "../../api/problem";
 import { pathName, PREFIXES } from "../../format/connection";
 import { member, scalar, type JsonObject } from "../../format/exact";
 
-/** Where a source that is pushed to takes messages. */
+/** The endpoint of a push source. */
 export interface EntryPoint {
-  /** The id of the source. */
+  /** The source's ID. */
   readonly source: string;
   readonly type: "webhook" | "graphql" | "grpc";
-  /** The path as the source has it, without a slash at either end. */
+  /** The configured path, without leading or trailing slashes. */
   readonly name: string;
-  /** The path of the requests. */
+  /** The request path. */
   readonly path: string;
   readonly idHeader: string;
-  /** Whether each request has to show that its sender knows a secret. */
+  /** Whether requests must be authenticated with a secret. */
   readonly guarded: boolean;
 }
 
-/** The path of a gRPC source that names none. */
+/** The default path of a gRPC source. */
 const GRPC_DEFAULT = "grpc/default";
 
-/** Reads it from a source's document; `undefined` for sources that are not pushed to. */
+/** Reads the endpoint from a source's document; `undefined` if it is not a push source. */
 export function entryPoint(source: JsonObject): EntryPoint | undefined {
   const type = scalar(member(source, "type"));
   if (type !== "webhook" && type !== "graphql" && type !== "grpc") return undefined;
@@ -40,31 +40,34 @@ export function entryPoint(source: JsonObject): EntryPoint | undefined {
 
 type Address = Schemas["SourceAddress"];
 
-/** Where the page is. */
+/** The page's location. */
 interface Here {
   readonly protocol: string;
   readonly hostname: string;
   readonly origin: string;
 }
 
-/** Host and port of a source that is not reached as the page is. */
+/** The host and port of a source that has its own listener. */
 export function apartAt({ host, port }: Address, here: Here): string | undefined {
   return port == null ? undefined : `${host ?? here.hostname}:${port}`;
 }
 
-/** How the address of a webhook or a GraphQL source begins. */
+/** The URL origin of a webhook or GraphQL source. */
 export function originOf(address: Address, here: Here): string {
   const apart = apartAt(address, here);
   return apart === undefined ? here.origin : `${here.protocol}//${apart}`;
 }
 
-/** Whether the browser cannot be the sender: it speaks no gRPC, reaches no other origin, and signs in a secure context only. */
+/**
+ * Whether the message must be sent through the node. Browsers cannot use gRPC or other origins, and can sign
+ * only in a secure context.
+ */
 export function needsNode(entry: EntryPoint, { port }: Address): boolean {
   const signs = entry.guarded && entry.type === "webhook";
   return entry.type === "grpc" || port != null || (signs && !window.isSecureContext);
 }
 
-/** A body that such a source takes. */
+/** An example body for the source. */
 export function sampleBody(entry: EntryPoint): string {
   return entry.type === "graphql"
     ? '{"query": "mutation { test }", "variables": {"test": true}}'
@@ -73,7 +76,7 @@ export function sampleBody(entry: EntryPoint): string {
 
 const quoted = (text: string) => `'${text.replaceAll("'", "'\\''")}'`;
 
-/** The same request for a shell. A secret stands in it by its name alone. */
+/** The equivalent curl command. Secrets appear only as variable names. */
 export function curlLine(entry: EntryPoint, origin: string, body: string): string {
   const parts = [
     ...(entry.guarded && entry.type === "webhook"
@@ -93,7 +96,7 @@ export function curlLine(entry: EntryPoint, origin: string, body: string): strin
   return parts.join(" ");
 }
 
-/** The same call for a shell. */
+/** The equivalent grpcurl command. */
 export function grpcurlLine(entry: EntryPoint, address: string, body: string): string {
   const bytes = Array.from(new TextEncoder().encode(body), (byte) => String.fromCodePoint(byte));
   const request = JSON.stringify({ path: entry.path, payload: btoa(bytes.join("")) });
@@ -114,7 +117,7 @@ async function signature(secret: string, body: string): Promise<string> {
   return Array.from(signed, (byte) => byte.toString(16).padStart(2, "0")).join("");
 }
 
-/** Sends one message as any sender would, and returns the id under which it was accepted. */
+/** Sends one message like a real client, and returns its ID. */
 export async function sendTest(
   entry: EntryPoint,
   address: Address,
@@ -146,7 +149,7 @@ interface GraphqlRefusal {
   errors?: { message?: string; extensions?: { code?: string; hint?: string } }[];
 }
 
-/** A refusal as the node words it: a problem document, or an error in the form of GraphQL. */
+/** Parses an error response: a problem document or a GraphQL error. */
 function refused(answer: unknown): Partial<ProblemBody> {
   const [first] = (answer as GraphqlRefusal).errors ?? [];
   if (first?.message === undefined) return answer as Partial<ProblemBody>;
@@ -160,7 +163,7 @@ function acceptedId(answer: unknown): string | undefined {
   return typeof found === "string" ? found : undefined;
 }
 
-/** The message that a source makes of a body that was sent as `sendTest` does it. */
+/** The message that the source creates from a body sent by `sendTest`. */
 export function messageOf(entry: EntryPoint, id: string, body: string): Schemas["MessageView"] {
   const metadata = entry.type === "grpc" ? {} : { content_type: "application/json" };
   return { id, operation: "event", table: entry.name, payload: body, metadata };

@@ -4,23 +4,23 @@ import { pastSearch, type PastSearch } from "../../history/range";
 export const TABS = ["live", "messages", "versions", "text"] as const;
 export type Tab = (typeof TABS)[number];
 
-/** What is looked at of a workflow; it stands in the address. */
+/** The page's URL state. */
 export interface WorkflowSearch extends PastSearch {
   tab?: Tab;
-  /** The two versions that are compared. */
+  /** The two versions being compared. */
   from?: number;
   to?: number;
-  /** The node or the edge that is open, and what its messages have to hold. */
+  /** The open step or edge, and the text filter for its messages. */
   node?: string;
   edge?: string;
   contains?: string;
-  /** Between which times messages came in, in milliseconds since 1970. */
+  /** The ingest time range, in Unix milliseconds. */
   since?: number;
   until?: number;
-  /** The message that is followed: a dead letter, `NODE:NUMBER`, or any by its id. */
+  /** The traced message: a dead letter as `NODE:NUMBER`, or any message by ID. */
   journey?: string;
   message?: string;
-  /** How the graph is shown, where that was chosen. */
+  /** The graph display mode, if selected. */
   view?: "picture" | "table";
 }
 
@@ -29,7 +29,7 @@ const positive = (value: unknown): number | undefined => {
   return value !== undefined && Number.isInteger(number) && number > 0 ? number : undefined;
 };
 
-/** Reads it from an address. What makes no sense is left out. */
+/** Parses the URL state, ignoring invalid values. */
 export function readWorkflowSearch(search: Record<string, unknown>): WorkflowSearch {
   const tab = TABS.find((each) => each === search["tab"] && each !== "live");
   const [from, to, since, until] = ["from", "to", "since", "until"].map((name) => positive(search[name]));
@@ -54,7 +54,7 @@ export function readWorkflowSearch(search: Record<string, unknown>): WorkflowSea
   };
 }
 
-/** The dead letter that is followed. A node's name may have a colon in it, a number has none. */
+/** Parses a traced dead letter. The node name may contain colons, but the number cannot. */
 export function letterOf(journey: string): { node: string; seq: number } | undefined {
   const [, node, seq] = /^(.+):(\d+)$/.exec(journey) ?? [];
   return node === undefined ? undefined : { node, seq: Number(seq) };

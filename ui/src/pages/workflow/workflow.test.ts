@@ -19,7 +19,7 @@ test("what the node adds is not edited, and numbers keep their digits (D13)", ()
   expect(one.text).toBe('{\n  "id": "w",\n  "nodes": [\n    {\n      "big": 9007199254740993\n    }\n  ]\n}');
 });
 
-/** A node that has one answer after the other. */
+/** Mocks the server with a sequence of responses. */
 function answers(...all: [status: number, body: string, etag?: string][]) {
   const asked: { method: string; etag: string | null; body: string }[] = [];
   vi.stubGlobal("fetch", async (request: Request) => {

@@ -8,7 +8,7 @@ import { workflowText } from "../../text/workflows";
 
 const text = workflowText.begun;
 
-/** Workflows that somebody has begun and never published: nobody else sees them. */
+/** The current user's never-published drafts, which others cannot see. */
 export function Begun() {
   const may = useMay()("listDrafts");
   const { data: drafts = [] } = useQuery({ ...draftsQuery, enabled: may });

@@ -9,13 +9,16 @@ import { workflowText } from "../../text/workflows";
 
 const text = workflowText.delete;
 
-/** What a refusal says that a workflow holds; nothing where it refuses for another reason. */
+/** Parses the undelivered counts from a delete error; `undefined` for other errors. */
 export function heldBy(detail: string): { messages: number; dead: number } | undefined {
   const found = /holds (\d+) messages and (\d+) dead letters/.exec(detail);
   return found ? { messages: Number(found[1]), dead: Number(found[2]) } : undefined;
 }
 
-/** Deletes a workflow. One that holds messages is refused first, with their counts; giving them up is asked on its own. */
+/**
+ * Deletes a workflow. If it has undelivered messages, the server rejects the first attempt with their counts,
+ * and the user must confirm discarding them.
+ */
 export function DeleteDialog({
   workflow,
   onDone,

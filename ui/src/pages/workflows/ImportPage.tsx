@@ -16,7 +16,7 @@ import { workflowText } from "../../text/workflows";
 
 const text = workflowText.importing;
 
-/** Takes a bundle, as a file or as text, and shows everything that is wrong with it at once. */
+/** Imports a bundle from a file or text, and shows all validation errors at once. */
 export function ImportPage() {
   const [draft, setDraft] = useDraft<string>("workflows/import");
   const value = draft?.value ?? "";

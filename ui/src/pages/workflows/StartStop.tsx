@@ -12,12 +12,12 @@ import { text as base } from "../../text/en";
 import { workflowText } from "../../text/workflows";
 import { Readiness } from "./copies/Readiness";
 
-/** Starts or stops a workflow, and says before what follows from it. */
+/** Starts or stops a workflow after confirmation. */
 export function StartStop({ workflow, size = "sm" }: { workflow: Workflow; size?: string }) {
   const [asked, setAsked] = useState(false);
   const [drain, setDrain] = useState(false);
   const client = useQueryClient();
-  // What waits is told in the question alone.
+  // The backlog is shown only in the confirmation dialog.
   const pulse = useLive((live) => (asked ? live.pulses[workflow.id] : undefined));
   const { id, active } = workflow;
   const words = active ? workflowText.stop : workflowText.start;
@@ -81,7 +81,7 @@ export function StartStop({ workflow, size = "sm" }: { workflow: Workflow; size?
   );
 }
 
-/** Takes back that a workflow ends once everything is delivered. */
+/** Cancels a draining stop. */
 function GoOn({ id, size }: { id: string; size: string }) {
   const client = useQueryClient();
   const start = useMutation({

@@ -18,10 +18,10 @@ import { COPIES, type CopyTemplate } from "./copies/templates";
 
 const text = workflowText.template;
 
-/** All templates, the simplest first. */
+/** All templates, simplest first. */
 export const GALLERY = [...TEMPLATES, ...COPIES, ...BRANCHES];
 
-/** Workflows to begin with, and the way to begin with nothing. */
+/** The template gallery, including the option to start from scratch. */
 export function Templates({ onChoose }: { onChoose: (template: Template | CopyTemplate) => void }) {
   const navigate = useNavigate();
   const may = useMay()("importBundle");
@@ -60,7 +60,7 @@ export function Templates({ onChoose }: { onChoose: (template: Template | CopyTe
   );
 }
 
-/** Asks the little that a template has to be told, makes it and starts it. */
+/** Collects a template's parameters, then creates and starts the workflow. */
 export function TemplateDialog({
   template,
   taken,

@@ -27,7 +27,7 @@ const nameOf = ({ workflow }: Judged<Workflow>) => workflow.id;
 
 interface Props {
   workflows: readonly Workflow[];
-  /** What the list is narrowed to. */
+  /** The active filters. */
   within: NarrowSearch;
   picked: Picked;
   pick: (picked: Picked) => void;
@@ -120,7 +120,7 @@ function Name({ workflow, verdict }: Judged<Workflow>) {
   );
 }
 
-/** Apart from the figures, which change twice a second. */
+/** Memoized separately from the metrics, which update twice a second. */
 const Actions = memo(function Actions({ workflow }: { workflow: Workflow }) {
   const [deleting, setDeleting] = useState<Workflow>();
   const download = useExport(workflow.id);

@@ -22,7 +22,7 @@ import type { CopyTemplate } from "./copies/templates";
 import { DEEDS } from "./deeds";
 import { WorkflowRows } from "./WorkflowRows";
 
-/** All workflows. */
+/** The workflow list page. */
 export function WorkflowsPage() {
   const search = useNarrowSearch("workflows");
   const navigate = useNavigate();

@@ -5,7 +5,7 @@ const words = workflowText.template;
 
 const field = { label: words.webhookHttp.field, hint: words.webhookHttp.fieldHint, initial: () => "" };
 
-/** From a webhook to a web service, with a file that a template puts to its own use. */
+/** A webhook-to-HTTP workflow with an extra file sink, whose role depends on the template. */
 function withFile(workflow: Named, url: string, use: string) {
   const { id } = workflow;
   const made = bundle(workflow, { type: "webhook", config: { path: id } }, { type: "http", config: { url } });
@@ -13,7 +13,7 @@ function withFile(workflow: Named, url: string, use: string) {
   return { ...made, sinks: [...made.sinks, file], file: file.id };
 }
 
-/** Templates in which messages have a second way. */
+/** Templates with a secondary route. */
 export const BRANCHES: readonly Template[] = [
   {
     key: "routing",

@@ -32,7 +32,7 @@ test("a copy begins with what people said, and changes of a database tell which 
       sources: [{ id: "mine-in", ...source }],
       sinks: [{ id: "mine-out", type }],
     });
-    // A document is the row alone.
+    // Document stores receive only the row.
     const isDocument = ["postgres", "elasticsearch", "mongodb"].includes(type);
     expect(sink.config["format"]).toBe(isDocument ? undefined : "json");
   }

@@ -2,14 +2,14 @@ import { workflowText } from "../../text/workflows";
 
 const words = workflowText.template;
 
-/** A workflow that works as it is. */
+/** A ready-to-run workflow template. */
 export interface Template {
   readonly key: string;
   readonly title: string;
   readonly hint: string;
-  /** How its workflow is called if nobody says otherwise. */
+  /** The default workflow name. */
   readonly name: string;
-  /** The one thing that it may have to be told. */
+  /** The template's only parameter, if any. */
   readonly field?: {
     readonly label: string;
     readonly hint: string;
@@ -23,7 +23,7 @@ export interface Named {
   readonly name: string;
 }
 
-/** A row of nodes from a source to a sink. */
+/** Builds a linear workflow from a source to a sink. */
 export function bundle(
   { id, name }: Named,
   source: object,
@@ -51,7 +51,7 @@ export function bundle(
   };
 }
 
-/** Something happens on the way, so that people see how. */
+/** An example step, to demonstrate transformations. */
 const SET_STATUS = { id: "set", type: "mapping", config: { fields: { status: "received" } } };
 
 export const TEMPLATES: readonly Template[] = [

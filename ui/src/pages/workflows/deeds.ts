@@ -8,11 +8,11 @@ import { heldBy } from "./DeleteDialog";
 
 const { effect, why } = workflowText.bulk;
 
-/** Starts or stops one, unless it is so already: it may have been selected a while ago. */
+/** Starts or stops a workflow unless it is already in that state, since the selection may be stale. */
 const switched = (id: string, on: boolean) =>
   attempt(async () => {
     const { view } = await readWorkflow(id);
-    // One that is to end once everything is delivered may be let go on.
+    // A draining workflow can be resumed.
     if (view.active === on && !view.draining) return skipped(on ? why.started : why.stopped);
     await (on ? startWorkflow(id) : stopWorkflow(id));
     return DONE;
@@ -20,7 +20,7 @@ const switched = (id: string, on: boolean) =>
 
 const holds = ({ status, message }: Problem) => (status === 409 && heldBy(message) ? why.holds : undefined);
 
-/** One that holds messages is not deleted: that is asked for each on its own. */
+/** Workflows with undelivered messages are skipped, because each needs its own confirmation. */
 const deleted = (id: string) =>
   attempt(async () => {
     const { view, etag } = await readWorkflow(id);
@@ -29,7 +29,7 @@ const deleted = (id: string) =>
     return DONE;
   }, holds);
 
-/** What can be done with many workflows at once. */
+/** Bulk actions for workflows. */
 export const DEEDS: readonly Deed[] = [
   {
     verb: bulkText.verb.start,

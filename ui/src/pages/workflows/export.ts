@@ -1,7 +1,7 @@
 import { useMutation } from "@tanstack/react-query";
 import { exportBundle } from "../../api/workflows";
 
-/** Hands a workflow's bundle over as a file. */
+/** Downloads a workflow's bundle. */
 export function useExport(id: string) {
   return useMutation({
     mutationFn: async () => {

@@ -12,13 +12,13 @@ import { carryOut, useOrders } from "./order";
 import type { Outcome } from "./outcome";
 import { TagMany } from "./TagMany";
 
-/** Something that can be done with each of many. */
+/** An action that can be applied to many rows. */
 export interface Deed {
   readonly verb: Verb;
   readonly operation: string;
-  /** What happens by it. */
+  /** Describes the effect. */
   readonly effect: string;
-  /** Something is lost by it. */
+  /** Whether the action is destructive. */
   readonly danger?: boolean;
   readonly act: (id: string) => Promise<Outcome>;
 }
@@ -26,16 +26,16 @@ export interface Deed {
 interface Props {
   kind: Kind;
   deeds: readonly Deed[];
-  /** Names of those on the page. */
+  /** The IDs on this page. */
   here: readonly string[];
-  /** All that match, on this page and beyond it. */
+  /** The number of matches across all pages. */
   total: number;
   narrow: Narrow;
   picked: Picked;
   pick: (picked: Picked) => void;
 }
 
-/** What can be done with several rows of a list at once. */
+/** A list's bulk action toolbar. */
 export function Bulk({ kind, deeds, here, total, narrow, picked, pick }: Props) {
   const [asked, setAsked] = useState<Deed>();
   const isBusy = useOrders((orders) => orders[kind]?.state === "running");

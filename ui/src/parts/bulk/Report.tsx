@@ -7,7 +7,7 @@ import { Failure } from "../Failure";
 import { Said } from "../Said";
 import { byReason, cancelOrder, closeOrder, useOrders, type Order } from "./order";
 
-/** How far an order for many of a list is, and what came of it. */
+/** A bulk job's progress and results. */
 export function Report({ kind }: { kind: Kind }) {
   const order = useOrders((orders) => orders[kind]);
   if (!order) return null;

@@ -15,13 +15,13 @@ const NOTHING: TagChange = { add: [], remove: [] };
 
 interface Props {
   kind: Kind;
-  /** How many are selected. */
+  /** The number of selected rows. */
   count: number;
   isBusy: boolean;
   onBegin: (deed: Pick<Deed, "verb" | "act">) => void;
 }
 
-/** Adds tags to many, or removes them. */
+/** Adds or removes tags in bulk. */
 export function TagMany({ kind, count, isBusy, onBegin }: Props) {
   const [change, setChange] = useState<TagChange>();
   const may = useMay()("readTags");

@@ -4,40 +4,40 @@ import { asProblem, type Problem } from "../../api/problem";
 import type { Verb } from "../../text/bulk";
 import type { Outcome, Refused } from "./outcome";
 
-/** So many are dealt with at a time: the node has others to answer. */
+/** Maximum concurrent requests, to avoid overloading the node. */
 export const AT_ONCE = 4;
 
-/** One to which nothing was done. */
+/** An item that was skipped or failed. */
 export interface Left extends Refused {
   readonly id: string;
 }
 
-/** Something that was asked for many, and what has come of it so far. */
+/** A bulk job and its results so far. */
 export interface Order {
   readonly verb: Verb;
-  /** For which. */
+  /** The target IDs. */
   readonly ids: readonly string[];
   readonly done: number;
   readonly left: readonly Left[];
   readonly state: "running" | "ended" | "cancelled";
-  /** Why it has ended before all were asked for. */
+  /** Why the job was aborted. */
   readonly broken?: Problem;
 }
 
-/** The latest order of each list. It goes on while other pages are looked at. */
+/** Each list's latest bulk job. It keeps running across navigation. */
 export const useOrders = create<Readonly<Record<Kind, Order | undefined>>>(() => ({
   workflows: undefined,
   sources: undefined,
   sinks: undefined,
 }));
 
-/** Has no more dealt with; those under way are finished. */
+/** Cancels the job. Requests in flight still complete. */
 export const cancelOrder = (kind: Kind) =>
   useOrders.setState(({ [kind]: order }) => ({ [kind]: order && { ...order, state: "cancelled" } }));
 
 export const closeOrder = (kind: Kind) => useOrders.setState({ [kind]: undefined });
 
-/** Does something to each of many, a few at a time, and keeps count. */
+/** Applies an action to each item with limited concurrency, and records the results. */
 export async function carryOut(
   kind: Kind,
   verb: Verb,
@@ -48,7 +48,7 @@ export async function carryOut(
   const waiting = ids.values();
   const mine = () => {
     const order = useOrders.getState()[kind];
-    // What comes late of an order is not counted to the next one.
+    // Late results must not count toward the next job.
     return order?.ids === ids ? order : undefined;
   };
   const update = (change: (order: Order) => Partial<Order>) => {
@@ -72,12 +72,12 @@ export async function carryOut(
   }
 }
 
-/** Those that were left out for the same reason. */
+/** Items that were skipped or failed for the same reason. */
 export interface Alike extends Refused {
   readonly ids: readonly string[];
 }
 
-/** Those that were left out, by the reason: many have the same. */
+/** Groups skipped and failed items by reason. */
 export function byReason(left: readonly Left[]): readonly Alike[] {
   const groups = new Map<string, Refused & { ids: string[] }>();
   for (const { id, came, why } of left) {

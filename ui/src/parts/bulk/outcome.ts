@@ -1,7 +1,7 @@
 import { asProblem, type Problem } from "../../api/problem";
 import { bulkText } from "../../text/bulk";
 
-/** What came of one of many, and why where nothing was done. */
+/** The result for one item, with the reason if it was skipped or failed. */
 export type Outcome = { readonly came: "done" } | Refused;
 
 export interface Refused {
@@ -15,7 +15,7 @@ export const skipped = (why: string): Outcome => ({ came: "skipped", why });
 
 export const failed = (why: string): Outcome => ({ came: "failed", why: why || bulkText.why.unknown });
 
-/** Does something to one of many. `expected` says why a refusal leaves it out, where that is no failure. */
+/** Applies an action to one item. `expected` gives the skip reason for errors that are not failures. */
 export async function attempt(
   change: () => Promise<Outcome>,
   expected: (problem: Problem) => string | undefined = () => undefined,
@@ -28,9 +28,9 @@ export async function attempt(
     if (problem.isConflict) return skipped(bulkText.why.changed);
     const why = expected(problem);
     if (why !== undefined) return skipped(why);
-    // Whoever cannot be asked about one cannot be asked about the next either.
+    // These errors would affect every remaining item too.
     if (problem.isUnreachable || problem.status === 401) throw problem;
-    // What is wrong with a document says more than that something is.
+    // A specific validation error is more useful than the summary.
     return failed(problem.at.find(({ warning }) => !warning)?.message ?? problem.message);
   }
 }

@@ -2,21 +2,21 @@ import { Skeleton } from "@mantine/core";
 import { lazy, Suspense } from "react";
 
 export interface CodeTextProps {
-  /** What those hear who do not see the text. */
+  /** The accessible name. */
   readonly label: string;
-  /** What it begins with; another text needs another `key`. */
+  /** The initial text. Change `key` to load a different one. */
   readonly initial: string;
   readonly readOnly?: boolean;
   readonly focused?: boolean;
-  /** A part that somebody is led to: it is selected and in view. */
+  /** A range to select and scroll into view. */
   readonly marked?: { readonly from: number; readonly to: number } | undefined;
   readonly onChange?: (text: string) => void;
 }
 
-// The editor is larger than all pages together, so it comes when a text is first shown.
+// The editor is larger than all pages combined, so it is loaded on first use.
 const Editor = lazy(() => import("./Editor").then((module) => ({ default: module.Editor })));
 
-/** A text to be edited character by character: line breaks, tabs and digits stay what they are. */
+/** A text editor that preserves line breaks, tabs and digits exactly. */
 export function CodeText(props: CodeTextProps) {
   return (
     <Suspense fallback={<Skeleton h={160} aria-busy />}>

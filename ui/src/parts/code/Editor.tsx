@@ -7,16 +7,16 @@ import { useEffect, useRef } from "react";
 import type { CodeTextProps } from "./CodeText";
 import "./code.css";
 
-/** A state that gives back every character it was given. */
+/** An editor state that round-trips every character. */
 export function exactState(text: string, extensions: Extension = []): EditorState {
   return EditorState.create({
     doc: text,
-    // By default `\r\n` would come back as `\n`.
+    // By default, `\r\n` would be normalized to `\n`.
     extensions: [EditorState.lineSeparator.of("\n"), extensions],
   });
 }
 
-/** The text in an editor, see `CodeText`. */
+/** The CodeMirror implementation of `CodeText`. */
 export function Editor({
   label,
   initial,

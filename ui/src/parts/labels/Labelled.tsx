@@ -5,18 +5,18 @@ import type { NarrowSearch } from "../../forms/list-search";
 import { Star } from "./Star";
 import { Tags } from "./Tags";
 
-/** So many tags a row shows: it is to be found by them, not read. */
+/** Maximum tags shown per row. */
 const MOST = 4;
 
 interface Props {
   kind: Kind;
   row: { readonly id: string };
-  /** What the list is narrowed to. */
+  /** The active filters. */
   within: NarrowSearch;
   children: ReactNode;
 }
 
-/** What a row of a list is called, between its star and its tags. The tags stand beside it where there is room: rows stay low. */
+/** A row's name, between its star and its tags. Tags stay inline if they fit, to keep rows compact. */
 export function Labelled({ kind, row, within, children }: Props) {
   return (
     <Group gap={4} wrap="nowrap" align="flex-start">

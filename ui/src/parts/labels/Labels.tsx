@@ -16,7 +16,7 @@ interface Props {
   document: object;
 }
 
-/** On the page of something: whether it is a favourite, and its tags, to be changed. */
+/** The favorite toggle and editable tags on a detail page. */
 export function Labels({ kind, id, document }: Props) {
   const [isOpen, setOpen] = useState(false);
   if (!useMay()("readTags")) return null;

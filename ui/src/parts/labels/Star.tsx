@@ -8,7 +8,7 @@ import { labelText as text } from "../../text/labels";
 import { ActionButton } from "../Action";
 import { Failure } from "../Failure";
 
-/** Whether something is a favourite of the person who is logged in. A press changes it. */
+/** Toggles a favorite for the current user. */
 export const Star = memo(function Star({ kind, id }: { kind: Kind; id: string }) {
   const may = useMay()("readFavourites");
   const client = useQueryClient();

@@ -13,7 +13,7 @@ type Props = BadgeProps &
 
 const Chip = createLink((props: Props) => <Badge component="a" {...props} />);
 
-/** The tags of something. Each leads to the list of all that bear it, narrowed as it is `within`. */
+/** A resource's tags. Each links to the list filtered by that tag, keeping the filters in `within`. */
 export const Tags = memo(function Tags({
   kind,
   of,
@@ -23,7 +23,7 @@ export const Tags = memo(function Tags({
   kind: Kind;
   of: object;
   within?: NarrowSearch;
-  /** So many are shown. */
+  /** Maximum tags shown. */
   most?: number;
 }) {
   const may = useMay()("readTags");

@@ -16,9 +16,9 @@ interface Props {
   onClose: () => void;
 }
 
-/** Changes the tags of one thing. */
+/** Edits one resource's tags. */
 export function TagsDialog({ kind, id, document, onClose }: Props) {
-  // What others change meanwhile is neither given nor taken back.
+  // Only the user's own changes are sent, so that concurrent changes are preserved.
   const [before] = useState(() => tagsOf(document));
   const [tags, setTags] = useState(before);
   const client = useQueryClient();

@@ -11,11 +11,11 @@ interface Props {
   label: string;
   value: readonly string[];
   onChange: (tags: string[]) => void;
-  /** It has the focus when its dialog opens. */
+  /** Focused when its dialog opens. */
   isFirst?: boolean;
 }
 
-/** Tags that are typed, or chosen from those that there are. */
+/** A tag input that suggests existing tags. */
 export function TagsField({ kind, label, value, onChange, isFirst = false }: Props) {
   const { data: tags } = useQuery(tagsQuery);
   const [isOpen, setOpen] = useState(false);
@@ -26,7 +26,7 @@ export function TagsField({ kind, label, value, onChange, isFirst = false }: Pro
       data={Object.keys(tags?.[kind] ?? {}).sort()}
       value={[...value]}
       onChange={(next) => {
-        // What is offered would lie on the button that saves.
+        // The dropdown would cover the Save button.
         setOpen(false);
         onChange(next);
       }}
@@ -38,7 +38,7 @@ export function TagsField({ kind, label, value, onChange, isFirst = false }: Pro
       data-autofocus={isFirst || undefined}
       maxTags={TAGS_MAX}
       maxLength={TAG_LENGTH}
-      // `EU` and `eu` are two.
+      // Tags are case-sensitive.
       isDuplicate={(tag, all) => all.includes(tag)}
     />
   );

@@ -16,9 +16,9 @@ interface Props {
   go: (next: NarrowSearch) => void;
 }
 
-/** By what a list is narrowed. */
+/** A list's filter controls. */
 export function Filters({ kind, search, go }: Props) {
-  // A node that knows no tags knows none of the other filters either.
+  // A node that does not support tags does not support the other filters either.
   const may = useMay()("readTags");
   const isNarrow = Object.keys(omit(search, "page", "search")).length > 0;
   const set = (name: keyof NarrowSearch, change: NarrowSearch) =>
@@ -88,7 +88,7 @@ function TypeSelect({ kind, ...chosen }: Chosen & { kind: Kind }) {
   return <Choice label={text.anyType} data={data} {...chosen} />;
 }
 
-/** One of several, or any. What is chosen is shown even where there is none of it. */
+/** A single-select filter. The selected value is shown even if nothing matches it. */
 function Choice({
   label,
   data,

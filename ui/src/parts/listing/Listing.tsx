@@ -19,16 +19,16 @@ interface Props<Row> {
   kind: Kind;
   search: NarrowSearch;
   query: UseQueryResult<{ data: Row[]; total: number }>;
-  /** What can be done with many of them. */
+  /** The bulk actions. */
   deeds: readonly Deed[];
   rows: (rows: readonly Row[], picked: Picked, pick: (picked: Picked) => void) => ReactNode;
-  /** What is shown while there is none at all. */
+  /** The empty state when there are no items at all. */
   none: ReactNode;
-  /** What stands above the rows. */
+  /** Content above the rows. */
   children?: ReactNode;
 }
 
-/** A list that is searched, and whose rows are selected to do something with all of them. */
+/** A searchable list with row selection and bulk actions. */
 export function Listing<Row extends { id: string }>(props: Props<Row>) {
   const { kind, search, query, deeds, rows, none, children } = props;
   const navigate = useNavigate();

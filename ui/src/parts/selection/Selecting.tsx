@@ -6,16 +6,16 @@ import { NONE, toggled, type Picked } from "./picked";
 
 interface Props {
   picked: Picked;
-  /** Names of those on the page that can be selected. */
+  /** The IDs of the selectable rows on this page. */
   here: readonly string[];
   pick: (picked: Picked) => void;
-  /** What else can be selected at once. */
+  /** Additional selection controls. */
   more?: ReactNode;
-  /** What can be done with them. */
+  /** Actions on the selection. */
   children: ReactNode;
 }
 
-/** Above a list: selects its page, and says how many are selected, of them how many are seen. */
+/** The bar above a list: selects the page, and shows the total and visible selection counts. */
 export function Selecting({ picked, here, pick, more, children }: Props) {
   const onPage = here.filter((name) => picked.has(name)).length;
   const whole = here.length > 0 && onPage === here.length;
@@ -47,7 +47,7 @@ export function Selecting({ picked, here, pick, more, children }: Props) {
   );
 }
 
-/** A box before each row. */
+/** The checkbox column. */
 export function boxes<T>({
   nameOf,
   picked,
@@ -57,7 +57,7 @@ export function boxes<T>({
   nameOf: (row: T) => string;
   picked: Picked;
   pick: (picked: Picked) => void;
-  /** Whether nothing can be done with a row. */
+  /** Whether a row cannot be selected. */
   isFixed?: (row: T) => boolean;
 }): Column<T> {
   return {

@@ -1,11 +1,11 @@
 import { useState } from "react";
 
-/** Names of the rows that were ticked, on this page of the list and on others. */
+/** The IDs of the selected rows, across pages. */
 export type Picked = ReadonlySet<string>;
 
 export const NONE: Picked = new Set();
 
-/** Adds or takes away some. */
+/** Adds or removes IDs. */
 export function toggled(picked: Picked, names: readonly string[], on: boolean): Picked {
   const next = new Set(picked);
   for (const name of names) {
@@ -15,7 +15,7 @@ export function toggled(picked: Picked, names: readonly string[], on: boolean): 
   return next;
 }
 
-/** The selection of a list, and what changes it. It dies with the filter under which it was made. */
+/** A list's selection state. It resets when the filter changes. */
 export function usePicked(filter: string): [Picked, (picked: Picked) => void] {
   const [held, setHeld] = useState({ filter, picked: NONE });
   if (held.filter !== filter) setHeld({ filter, picked: NONE });

@@ -3,18 +3,18 @@ import { useRef, type ReactNode } from "react";
 import { fieldText as text } from "../../../text/bench";
 import { take } from "./take";
 
-/** So many are offered at once; of more, the form's own fields offer what begins as somebody types. */
+/** Maximum fields shown. The form's inputs autocomplete the rest. */
 const MOST = 40;
 
-/** So much of a value is shown. */
+/** Maximum characters shown per value. */
 const CHARS = 24;
 
-/** A form, and above it the fields of the message that comes to it: a click puts one where it is wanted. */
+/** Wraps a form with the sample message's fields. Clicking one inserts it into the form. */
 export function SampleFields({
   fields,
   children,
 }: {
-  /** Values as JSON, by their paths. */
+  /** JSON values by path. */
   fields: ReadonlyMap<string, string>;
   children: ReactNode;
 }) {
@@ -35,7 +35,7 @@ export function SampleFields({
                 variant="default"
                 fw={400}
                 title={value.slice(0, 200)}
-                // The field that somebody is in keeps the focus.
+                // Keep focus in the current input.
                 onMouseDown={(event) => event.preventDefault()}
                 onClick={() => form.current && take(form.current, last.current, path, fields)}
               >

@@ -17,7 +17,7 @@ const FIELDS = new Map([
   ["amount", "12.50"],
 ]);
 
-/** The form of a node, with what it is told. */
+/** Renders a step's form and captures its configuration. */
 function form(type: string) {
   const told: { config?: JsonObject } = {};
   function Form() {

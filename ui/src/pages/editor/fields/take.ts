@@ -2,18 +2,18 @@ import { parseExact, scalar } from "../../../format/exact";
 import { pathOf } from "../../../forms/suggest";
 import { write } from "./write";
 
-/** Fields of a form that a field of a message can stand in, by what is written there. */
+/** Selects the inputs that accept a message field. */
 const TAKING = "[data-takes=field], [data-takes=name], [data-takes=literal], [data-takes=vrl]";
 
 type Field = HTMLInputElement | HTMLTextAreaElement;
 
-/** What stands in a field of a form for the field of a message. */
+/** Formats a message field for the type of input. */
 function spelled(takes: string | undefined, path: string): string {
   if (takes === "literal") return `source.${path}`;
   return takes === "vrl" ? pathOf(path) : path;
 }
 
-/** Where it goes: where somebody writes, else where nothing stands yet, else where somebody wrote last. */
+/** The input to insert into: the focused one, the first empty one, or the last one used. */
 function placeIn(form: HTMLElement, last: Element | undefined): Field | undefined {
   const all = [...form.querySelectorAll<Field>(TAKING)].filter((each) => !each.disabled);
   const now = all.find((each) => each === document.activeElement);
@@ -22,8 +22,8 @@ function placeIn(form: HTMLElement, last: Element | undefined): Field | undefine
 }
 
 /**
- * Puts a field of the sample into a form. A condition that says nothing more yet becomes that it has the sample's value, which is
- * then easily changed; where a name was filled, its value comes next.
+ * Inserts a sample field into a form. An incomplete condition is completed with the sample's value. After a
+ * name is filled in, focus moves to its value.
  */
 export function take(
   form: HTMLElement,
@@ -46,7 +46,7 @@ export function take(
 
 const plain = (json: string | undefined) => (json === undefined ? "" : scalar(parseExact(json)));
 
-/** Completes a condition. What somebody has typed into it stays. */
+/** Completes a condition without overwriting user input. */
 function compare(condition: string, was: string | undefined, is: string | undefined): void {
   const operator = document.getElementById(`${condition}/operator`);
   const value = document.getElementById(`${condition}/value`);

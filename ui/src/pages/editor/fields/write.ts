@@ -2,10 +2,7 @@ import { flushSync } from "react-dom";
 
 type Input = HTMLInputElement | HTMLTextAreaElement | HTMLSelectElement;
 
-/**
- * Writes into a field as somebody who types there does: whatever form it is of takes it over by its own rules. A list of choices
- * is set.
- */
+/** Simulates typing into an input, so that its form applies its own rules. Also sets selects. */
 export function write(input: Input, text: string): void {
   if (input instanceof HTMLSelectElement) {
     Object.getOwnPropertyDescriptor(HTMLSelectElement.prototype, "value")?.set?.call(input, text);
@@ -18,6 +15,6 @@ export function write(input: Input, text: string): void {
   tell(input, "input");
 }
 
-/** The form is drawn with it at once: what is written next goes on top of it. */
+/** Flush the render, so that the next write builds on this one. */
 const tell = (input: Input, event: "change" | "input") =>
   flushSync(() => input.dispatchEvent(new Event(event, { bubbles: true })));

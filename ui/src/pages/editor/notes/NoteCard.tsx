@@ -6,7 +6,7 @@ import { NoteFields } from "./NoteFields";
 import { useDrag } from "./useDrag";
 import type { NoteActions } from "./useNotes";
 
-/** By how much a key moves a note, in pixels. */
+/** Distance that an arrow key moves a note, in pixels. */
 const STEP = 16;
 
 const ARROWS: Readonly<Record<string, readonly [number, number]>> = {
@@ -18,7 +18,7 @@ const ARROWS: Readonly<Record<string, readonly [number, number]>> = {
 
 const widthOf = (wanted: number) => Math.min(WIDE, Math.max(NARROW, wanted));
 
-/** A note that can be written into, moved by its bar and made wider by its border. */
+/** An editable note. Drag its bar to move it, or its border to resize it. */
 export function NoteCard({ note, notes }: { note: Note; notes: NoteActions }) {
   const { id, colour } = note;
   const [isActive, setActive] = useState(notes.fresh === id);
@@ -33,7 +33,7 @@ export function NoteCard({ note, notes }: { note: Note; notes: NoteActions }) {
     else if (event.key === "Delete" || event.key === "Backspace") notes.remove(id);
     else return;
     event.preventDefault();
-    // What is marked in the graph is not meant.
+    // The key must not affect the graph's selection.
     event.stopPropagation();
   };
   return (

@@ -4,7 +4,7 @@ import { COLOURS, type Note } from "../../../editor/note";
 import { noteText as text } from "../../../text/bench";
 import type { NoteActions } from "./useNotes";
 
-/** The text of a note, and below it its colours and its end. */
+/** A note's text, color picker and remove button. */
 export function NoteFields({ note, notes, hasTools }: { note: Note; notes: NoteActions; hasTools: boolean }) {
   const { id, colour } = note;
   return (

@@ -7,7 +7,7 @@ import { NoteCard } from "./NoteCard";
 import { NoteFields } from "./NoteFields";
 import type { NoteActions } from "./useNotes";
 
-/** Notes beside the graph, to be changed. */
+/** Editable notes on the canvas. */
 export function Notes({ of, notes }: { of: Json | undefined; notes: NoteActions }) {
   return (
     <ViewportPortal>
@@ -18,7 +18,7 @@ export function Notes({ of, notes }: { of: Json | undefined; notes: NoteActions 
   );
 }
 
-/** The same where there is no picture. */
+/** Editable notes as a list, for views without a canvas. */
 export function ListedNotes({ of, notes }: { of: Json | undefined; notes: NoteActions }) {
   const all = notesIn(of);
   if (all.length === 0) return null;

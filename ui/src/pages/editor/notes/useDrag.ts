@@ -1,13 +1,13 @@
 import { useReactFlow } from "@xyflow/react";
 import { useRef, useState, type PointerEvent } from "react";
 
-/** How far something is drawn, in the measure of the picture. */
+/** A drag distance in canvas units. */
 export interface Far {
   readonly x: number;
   readonly y: number;
 }
 
-/** Follows the pointer while it draws something, and tells where it lets go. */
+/** Tracks a pointer drag and reports where it ends. */
 export function useDrag(onEnd: (far: Far) => void) {
   const { getZoom } = useReactFlow();
   const from = useRef<Far>(undefined);
@@ -33,7 +33,7 @@ export function useDrag(onEnd: (far: Far) => void) {
         setFar(undefined);
         if (!began) return;
         const drawn = farAt(event, began);
-        // A click that trembles moves nothing.
+        // Ignore jitter during a click.
         if (Math.hypot(drawn.x, drawn.y) > 2) onEnd(drawn);
       },
       onPointerCancel: () => {

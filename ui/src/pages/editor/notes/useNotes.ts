@@ -4,14 +4,14 @@ import type { DraftStore } from "../../../editor/draft";
 import { USUAL, type Note } from "../../../editor/note";
 import { addNotes, belowAll, changeNote, removeNotes } from "../../../editor/notes";
 
-/** What can be done to the notes of a draft; each is one step that can be undone. */
+/** Actions on a draft's notes. Each is one undo step. */
 export function useNotes(draft: DraftStore, canvas: RefObject<CanvasHandle | null>) {
   const { edit } = draft.getState();
-  /** The one that was just made: somebody wants to write into it. */
+  /** The newly added note, which receives focus. */
   const [fresh, setFresh] = useState<string>();
   return {
     fresh,
-    /** Puts an empty one into the middle of what is seen; where no picture is, below all that is in it. */
+    /** Adds an empty note at the center of the viewport, or below everything if there is no canvas. */
     add: () => {
       const { x, y, width, height } = (
         document.querySelector(".canvas") ?? document.body
@@ -25,7 +25,7 @@ export function useNotes(draft: DraftStore, canvas: RefObject<CanvasHandle | nul
         return grown.document;
       });
     },
-    /** Changes of one `part` that follow each other, such as letters, are one step. */
+    /** Consecutive changes to the same `part`, such as keystrokes, are one undo step. */
     change: (id: string, next: Partial<Omit<Note, "id">>, part?: string) =>
       edit((before) => changeNote(before, id, next), part && `${id} ${part}`),
     remove: (id: string) => edit((before) => removeNotes(before, new Set([id]))),

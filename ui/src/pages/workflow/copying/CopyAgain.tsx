@@ -8,14 +8,14 @@ import { databaseText } from "../../../text/databases";
 
 const text = databaseText.copying;
 
-/** Asks whether tables are to be copied once more, and which. */
+/** Confirms a re-snapshot and selects its tables. */
 export function CopyAgain({
   id,
   tables,
   onClose,
 }: {
   id: string;
-  /** Those that the source names; whole schemas among them cannot be asked for alone. */
+  /** The source's configured tables. Whole-schema entries cannot be selected individually. */
   tables: readonly string[];
   onClose: () => void;
 }) {

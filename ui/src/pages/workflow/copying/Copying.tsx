@@ -18,7 +18,7 @@ const CopyAgain = lazy(() => import("./CopyAgain").then((module) => ({ default: 
 
 const text = databaseText.copying;
 
-/** How a source that reads a database does: how far its copy of the tables is, and the way to copy them again. */
+/** A CDC source's status, snapshot progress and re-snapshot action. */
 export function Copying({ workflow, graph }: { workflow: Workflow; graph: Graph }) {
   const source = graph.nodes.find((node) => node.type === "source")?.ref_id ?? "";
   const held = useQuery({ ...connectionQuery("sources", source), enabled: source !== "" });
@@ -29,7 +29,7 @@ export function Copying({ workflow, graph }: { workflow: Workflow; graph: Graph 
   const copies = (connector?.schema as Schema | undefined)?.properties?.["snapshot"] !== undefined;
   const status = pulse?.status ?? workflow.status;
   if (!copies || !workflow.active || status?.state !== "running") return null;
-  // By the node's own clock, which is the one that the copy began by.
+  // Use the node's clock, which also recorded the snapshot's start.
   const report = reportOf(status.source?.report, status.at_ms);
   const tables = member(member(held.data?.document, "config"), "tables");
   return (

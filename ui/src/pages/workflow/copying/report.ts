@@ -2,19 +2,19 @@ import { bytes } from "../../../format/numbers";
 import { span } from "../../../format/time";
 import { databaseText } from "../../../text/databases";
 
-/** How far a copy of tables has come. */
+/** Snapshot progress. */
 export interface Progress {
   readonly rowsDone: number;
   readonly rows: number;
   readonly tablesDone: number;
   readonly tables: number;
-  /** Of the rows, from 0 to 1; nothing where nobody knows how many there are. */
+  /** The fraction of rows copied, from 0 to 1; `undefined` if the total is unknown. */
   readonly share: number | undefined;
-  /** At the speed until now; nothing where that is not known yet. */
+  /** The remaining time at the average rate so far; `undefined` until it can be estimated. */
   readonly leftMs: number | undefined;
 }
 
-/** What a running source says of itself. */
+/** A running source's status report. */
 export interface Report {
   readonly phase: string;
   readonly warning: string | undefined;
@@ -22,7 +22,7 @@ export interface Report {
   readonly figures: readonly (readonly [string, string])[];
 }
 
-/** Over less than this a guess at the time would jump about. */
+/** Estimates over shorter periods are too unstable. */
 const KNOWN_MS_MIN = 3_000;
 
 const GAUGES: Readonly<Record<string, (value: number) => readonly [string, string]>> = {
@@ -36,7 +36,7 @@ const isMembers = (value: unknown): value is Members => typeof value === "object
 const textOf = (value: unknown) => (typeof value === "string" && value !== "" ? value : undefined);
 const numberOf = (value: unknown) => (typeof value === "number" ? value : 0);
 
-/** Reads what a source reports; a kind that says nothing of itself has none. */
+/** Parses a source's report; `undefined` for connectors that provide none. */
 export function reportOf(given: unknown, nowMs: number): Report | undefined {
   if (!isMembers(given)) return undefined;
   const gauges = Array.isArray(given["gauges"]) ? given["gauges"].filter(isMembers) : [];
@@ -57,7 +57,7 @@ function progressOf(snapshot: Members, nowMs: number): Progress {
   const isKnown = rowsDone > 0 && rows > 0 && passedMs >= KNOWN_MS_MIN;
   return {
     rowsDone,
-    // Servers guess how many there are, and more may come meanwhile.
+    // Row totals are estimates, and more rows may arrive during the snapshot.
     rows: Math.max(rows, rowsDone),
     tablesDone: numberOf(snapshot["tables_done"]),
     tables: numberOf(snapshot["tables"]),

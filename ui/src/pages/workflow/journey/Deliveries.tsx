@@ -6,7 +6,7 @@ import { Said } from "../../../parts/Said";
 import { journeyText as text } from "../../../text/journey";
 import { endOf, type Delivery } from "./deliveries";
 
-/** What became of a message: in one line, then at each sink. */
+/** A message's overall outcome, then its status at each sink. */
 export function Deliveries({ id, known }: { id: string; known: readonly Delivery[] }) {
   const nameOf = useNameOf();
   const end = endOf(known);

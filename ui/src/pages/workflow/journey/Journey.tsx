@@ -10,7 +10,7 @@ import { Payload } from "./Payload";
 import { Steps } from "./Steps";
 import { useWay, type Followed } from "./useWay";
 
-/** The way of one message: what each step does with it, and which sinks have it. */
+/** A message trace: each step's result and each sink's delivery status. */
 export function Journey({
   id,
   followed,

@@ -19,7 +19,7 @@ interface Props {
   readonly onPath: (path: Path | undefined) => void;
 }
 
-/** The journey of a dead letter's message. */
+/** The trace of a dead letter's message. */
 export function LetterJourney({ id, graph, node, seq, onPath }: Props & { node: string; seq: number }) {
   const query = useQuery(letterQuery(id, node, seq));
   return (
@@ -36,7 +36,10 @@ export function LetterJourney({ id, graph, node, seq, onPath }: Props & { node: 
   );
 }
 
-/** A message that a sink refused is kept as the sink had it; as it came only where nothing on the way changes it. */
+/**
+ * A message rejected by a sink is stored as the sink received it. That equals the original only if no
+ * upstream step modifies it.
+ */
 function followedOf(letter: DeadLetter, graph: Graph): Followed | undefined {
   const message = viewOf(letter);
   if (!message) return undefined;
@@ -46,7 +49,7 @@ function followedOf(letter: DeadLetter, graph: Graph): Followed | undefined {
   return { message, entered: isAsItCame ? message : undefined };
 }
 
-/** The journey of a message of which only the id is known: it is found where it was kept. */
+/** The trace of a message known only by ID, looked up among stored messages. */
 export function MessageJourney({ id, graph, message, onPath }: Props & { message: string }) {
   const query = useQuery(lettersQuery(id, { message, closed: true }, { limit: 100 }));
   return (

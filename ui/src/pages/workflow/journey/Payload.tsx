@@ -5,7 +5,7 @@ import { text as base } from "../../../text/en";
 import { journeyText as text } from "../../../text/journey";
 import { indented, pieceAt } from "../../dead-letters/payload";
 
-/** A payload, with line breaks added between its tokens and nothing else changed; what is copied is the text as it came. */
+/** A payload, indented but otherwise unchanged. Copying yields the original text. */
 export function Payload({ message }: { message: Schemas["MessageView"] }) {
   const { payload, encoding } = message;
   const shown = useMemo(

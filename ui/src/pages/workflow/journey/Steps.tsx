@@ -10,7 +10,7 @@ import { changed } from "./path";
 
 type TraceStep = Schemas["TraceStep"];
 
-/** What each node does with the message, in order. */
+/** Each step's result, in order. */
 export function Steps({ trace }: { trace: Schemas["Trace"] }) {
   return (
     <>

@@ -31,7 +31,10 @@ const edge = (from: string, to: string, label?: string) => ({
   target_id: to,
   ...(label === undefined ? {} : { config: { label } }),
 });
-/** A source, then to `file` directly, to `http` and `archive` by a condition, each on a branch of its own. */
+/**
+ * A source connected directly to `file`, and through a condition to `http` and `archive` on separate
+ * branches.
+ */
 const graph: Graph = {
   nodes: [
     { id: "in", type: "source", ref_id: "hook" },
@@ -97,7 +100,7 @@ test("a message ends at a condition too, where nothing follows its branch", () =
 
 test("a position that has passed a dead letter is no delivery (I3)", () => {
   expect(kinds({ letters: [letter] })).toEqual(["dead", "waits", "filtered"]);
-  // A node that fails makes a dead letter: as long as that is not there, nothing is claimed.
+  // A failing step creates a dead letter. Until that exists, the outcome is unknown.
   const failed = { ...trace, steps: [step("large", "condition", { outcome: "failed" })], sinks: [] };
   expect(kinds({ trace: failed })).toEqual(["unknown", "waits", "unknown"]);
 });

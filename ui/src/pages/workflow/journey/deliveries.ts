@@ -3,16 +3,16 @@ import type { DeadLetter } from "../../../api/deadLetters";
 import { behind, type Graph } from "../../../editor/graph";
 import type { Status } from "../../../status/states";
 
-/** The node at which a message left the ways that lead to a sink. */
+/** The step at which a message left every path to a sink. */
 export interface Parting {
   readonly node: string;
   /** The branch that it took instead. */
   readonly branch: string | undefined;
-  /** Whether anything follows there. */
+  /** Whether that branch is connected. */
   readonly goesOn: boolean;
 }
 
-/** What is known of a message and one sink. Nothing of it is concluded from another sink, or from a later step (D1). */
+/** A message's status at one sink. It is never inferred from another sink or a later step (D1). */
 export type Delivery = { readonly sink: string } & (
   | { readonly kind: "delivered" }
   | { readonly kind: "filtered"; readonly by: Parting | undefined }
@@ -21,19 +21,19 @@ export type Delivery = { readonly sink: string } & (
   | { readonly kind: "unknown" }
 );
 
-/** What a message's delivery is judged by. */
+/** The evidence used to determine delivery status. */
 export interface Known {
   readonly status: Status | undefined;
-  /** Its number in the log of the run that is going on; `undefined` where that is not known. */
+  /** The sequence number in the current run's log, if known. */
   readonly seq: number | undefined;
-  /** Its way through the graph; `undefined` where that is not known. */
+  /** The message's trace, if known. */
   readonly trace: Schemas["Trace"] | undefined;
   readonly graph: Graph;
-  /** Dead letters of it; `undefined` where not every node has said what it has. */
+  /** The message's dead letters; `undefined` unless every node responded. */
   readonly letters: readonly DeadLetter[] | undefined;
 }
 
-/** Finds where a message left the ways that lead to a sink. */
+/** Finds the step at which a message left every path to a sink. */
 function parting(graph: Graph, trace: Schemas["Trace"], sink: string): Parting | undefined {
   const ends = graph.nodes.filter((node) => node.type === "sink" && node.ref_id === sink);
   const last = trace.steps.findLast(({ node }) => {
@@ -49,36 +49,36 @@ function parting(graph: Graph, trace: Schemas["Trace"], sink: string): Parting |
   );
 }
 
-/** Says of each sink what became of the message there. */
+/** Determines a message's status at each sink. */
 export function deliveries({ status, seq, trace, graph, letters }: Known): Delivery[] {
   return (status?.sinks ?? []).map(({ id: sink, next }): Delivery => {
     const letter = letters?.find((each) => each.sinks.includes(sink));
     if (letter) return { sink, kind: "dead", letter };
     const isMeant = trace?.sinks.includes(sink);
     const hasFailed = trace?.steps.some((step) => step.outcome === "failed") === true;
-    // A node that fails makes a dead letter of it; until that is there, nothing is known.
+    // A failing step creates a dead letter. Until that exists, the outcome is unknown.
     if (trace && !isMeant && !trace.more && !hasFailed)
       return { sink, kind: "filtered", by: parting(graph, trace, sink) };
     if (seq === undefined) return { sink, kind: "unknown" };
     if (next <= seq) return { sink, kind: "waits", before: seq - next };
-    // A position passes a message also when it is a dead letter, so all of them have to be known (I3).
+    // A cursor also advances past dead letters, so all of them must be known (I3).
     return letters && isMeant ? { sink, kind: "delivered" } : { sink, kind: "unknown" };
   });
 }
 
-/** How a message ended as a whole, by the sinks that it was meant for. */
+/** A message's overall outcome across its target sinks. */
 export interface End {
   readonly kind: Delivery["kind"];
   readonly delivered: number;
   readonly meant: number;
-  /** Nodes that kept it from sinks, on purpose. */
+  /** The steps that filtered it out. */
   readonly by: readonly string[];
 }
 
-/** The order in which what is still open, or went wrong, comes before what is done. */
+/** Outcome precedence: failed and pending outcomes come before completed ones. */
 const WORST = ["dead", "waits", "unknown", "delivered"] as const;
 
-/** Sums up; `undefined` where no sink is known. */
+/** Summarizes the deliveries; `undefined` if no sink is known. */
 export function endOf(all: readonly Delivery[]): End | undefined {
   if (all.length === 0) return undefined;
   const meant = all.filter((each) => each.kind !== "filtered");

@@ -4,7 +4,7 @@ import { parseExact } from "../../../format/exact";
 
 type TraceStep = Schemas["TraceStep"];
 
-/** What a node did to a message; `undefined` where the two are not both JSON, and can only be read. */
+/** The changes that a step made; `undefined` unless both input and output are JSON. */
 export function changed(step: TraceStep): readonly Change[] | undefined {
   const [output] = step.outputs;
   if (!output || output.message.payload === step.input.payload) return [];
@@ -15,11 +15,11 @@ export function changed(step: TraceStep): readonly Change[] | undefined {
   }
 }
 
-/** The nodes and edges that a message took. */
+/** The nodes and edges that a message passed through. */
 export interface Path {
   readonly nodes: ReadonlySet<string>;
   readonly edges: ReadonlySet<string>;
-  /** Where it could not be handled. */
+  /** The steps where it failed. */
   readonly failed: ReadonlySet<string>;
 }
 
@@ -31,11 +31,11 @@ export function pathOf(steps: readonly TraceStep[]): Path {
   };
 }
 
-/** Whether a node writes payloads anew. What comes behind it is not what entered the graph. */
+/** Whether a step modifies payloads. */
 const writes = (node: { type: string; config?: unknown }) =>
   node.type === "mapping" || node.type === "transformation";
 
-/** Whether a message comes to a node as it entered the graph: nothing on any way there changes it. */
+/** Whether a message reaches a node unmodified on every path. */
 export function isUnchangedAt(
   graph: {
     readonly nodes: readonly { id: string; type: string; config?: unknown }[];

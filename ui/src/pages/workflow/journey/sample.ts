@@ -6,7 +6,7 @@ type Sample = Schemas["Sample"];
 
 const HAPPENED = ["event", "create", "update", "delete", "snapshot"] as const;
 
-/** The message as a question: what it was, without when it came. */
+/** Converts a message to a trace input, without its ingest time. */
 export function sampleOf(message: MessageView): Sample {
   const { id, payload, encoding, key, operation, database, schema, table, metadata } = message;
   const given = { encoding, key, operation, database, schema, table, metadata };
@@ -14,7 +14,7 @@ export function sampleOf(message: MessageView): Sample {
   return { id, payload, ...said };
 }
 
-/** Those members that are texts. */
+/** The entries whose values are strings. */
 function textsOf(members: Iterable<[string, unknown]>, names?: readonly string[]): Record<string, string> {
   const texts: Record<string, string> = {};
   for (const [name, value] of members)
@@ -22,7 +22,7 @@ function textsOf(members: Iterable<[string, unknown]>, names?: readonly string[]
   return texts;
 }
 
-/** The message of a dead letter. Its payload is the text that it was, digit by digit (D13). */
+/** A dead letter's message, with its payload text unchanged (D13). */
 export function viewOf({ message, content, message_id: id }: DeadLetter): MessageView | undefined {
   if (!content || typeof message !== "object" || message === null) return undefined;
   const said = new Map<string, unknown>(Object.entries(message));

@@ -13,16 +13,16 @@ import { sampleOf } from "./sample";
 
 type MessageView = Schemas["MessageView"];
 
-/** A message that somebody follows, and what is known of where it was seen. */
+/** A traced message and where it was observed. */
 export interface Followed {
   readonly message: MessageView;
-  /** The message as it entered the graph; `undefined` where that is not kept. */
+  /** The message as it entered the graph; `undefined` if that is not stored. */
   readonly entered: MessageView | undefined;
-  /** Its number in the log, and the run whose log that is. */
+  /** Its sequence number, and the run that the number belongs to. */
   readonly place?: { readonly seq: number | undefined; readonly epoch: number | undefined };
 }
 
-/** Follows a message through the version that runs, and to each of its sinks. */
+/** Traces a message through the live version to each sink. */
 export function useWay(id: string, { message, entered, place }: Followed) {
   const may = useMay()("traceMessage");
   const status = useLive((live) => live.pulses[id]?.status);
@@ -42,11 +42,11 @@ export function useWay(id: string, { message, entered, place }: Followed) {
   });
   const letters = useQuery({
     ...lettersQuery(id, { message: message.id, closed: true }, { limit: 100 }),
-    // A sink that is away may refuse it later.
+    // An unreachable sink may still reject it later.
     refetchInterval: 5_000,
   });
   const isKnown = letters.data?.nodes.every((node) => node.answered) === true;
-  // Numbers of another run may be those of another node's log.
+  // Sequence numbers from another run may refer to another node's log.
   const seq = place && place.epoch === status?.epoch ? place.seq : undefined;
   const known = deliveries({
     status,

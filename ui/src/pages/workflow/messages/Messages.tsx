@@ -29,7 +29,7 @@ import { between, Times, type Between } from "./Times";
 
 const nowhere = () => undefined;
 
-/** What came in, as far as the log keeps it: by time and by text, each with where it is. */
+/** Retained messages, searchable by time and text, with their delivery status. */
 export function Messages({ held, search }: { held: Held; search: WorkflowSearch }) {
   return (
     <Needs operation="listMessages" role="Editor">
@@ -61,7 +61,7 @@ function Found({ held, search }: { held: Held; search: WorkflowSearch }) {
   const query = useInfiniteQuery(messagesQuery(id, filter));
   const status = useLive((live) => live.pulses[id]?.status) ?? held.view.status;
   const [opened, setOpened] = useState<KeptMessage>();
-  // The list may change while they are sent.
+  // The list may change during a resend.
   const [sending, setSending] = useState<{
     seqs: Seqs;
     first: number | undefined;
@@ -220,7 +220,7 @@ function Rows({
   );
 }
 
-/** One message: its way through the graph, and where it is. */
+/** One message's trace and delivery status. */
 function Opened({ id, message }: { id: string; message: KeptMessage }) {
   const query = useQuery(messageQuery(id, message));
   return (

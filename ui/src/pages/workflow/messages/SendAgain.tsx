@@ -12,25 +12,25 @@ const text = messagesText.again;
 
 interface Props {
   readonly id: string;
-  /** Those that are listed. */
+  /** The listed messages. */
   readonly seqs: Seqs;
-  /** Where older ones of the same time begin, if there are any. */
+  /** The start of older messages in the same time range, if any. */
   readonly first: number | undefined;
-  /** Another node has the workflow: there the numbers are those of other messages. */
+  /** The workflow moved to another node, where these sequence numbers refer to other messages. */
   readonly isMoved: boolean;
   readonly contains: string | undefined;
   readonly sinks: readonly string[];
   readonly onClose: () => void;
 }
 
-/** Whether a request that has failed may have been carried out all the same. */
+/** Whether a failed request may still have been executed. */
 function mayBeSent(error: unknown): boolean {
   if (error == null) return false;
   const problem = asProblem(error);
   return problem.isUnreachable || problem.status >= 500;
 }
 
-/** Sends messages once more, piece by piece; whoever stops it is told what was sent. */
+/** Resends messages in chunks. If stopped, it reports how many were sent. */
 export function SendAgain({ id, seqs: listed, first, isMoved, contains, sinks, onClose }: Props) {
   const nameOf = useNameOf();
   const [isWhole, setWhole] = useState(false);
@@ -41,7 +41,7 @@ export function SendAgain({ id, seqs: listed, first, isMoved, contains, sinks, o
   const [error, setError] = useState<unknown>();
   const [state, setState] = useState<"asked" | "runs" | "over">("asked");
   const isStopped = useRef(false);
-  // Nothing is sent on where nobody sees how it ends, nor by another node.
+  // Stop when the dialog closes or the workflow moves to another node.
   useEffect(
     () => () => {
       isStopped.current = true;

@@ -6,20 +6,20 @@ import { absolute } from "../../../format/time";
 import { timeText as text } from "../../../text/units";
 import type { WorkflowSearch } from "../search";
 
-/** So far on both sides of a moment messages count as those of that minute. */
+/** Half-width of the time range around a selected instant. */
 const AROUND_MS = 30_000;
 
-/** Between which times messages came in, in milliseconds since 1970. */
+/** An ingest time range, in Unix milliseconds. */
 export interface Between {
   readonly since: number | undefined;
   readonly until: number | undefined;
 }
 
-/** What an address says of it: two ends, or a moment that somebody has clicked on. */
+/** The time range from the URL: explicit bounds, or the minute around a selected instant. */
 export const between = ({ at, since, until }: WorkflowSearch): Between =>
   at === undefined ? { since, until } : { since: at - AROUND_MS, until: at + AROUND_MS };
 
-/** Its two ends, to be typed or pasted. */
+/** Inputs for the start and end of the range. */
 export function Times({ times, onChange }: { times: Between; onChange: (times: Between) => void }) {
   const zone = useZone((state) => state.zone);
   return (["since", "until"] as const).map((end) => (
@@ -32,7 +32,7 @@ export function Times({ times, onChange }: { times: Between; onChange: (times: B
   ));
 }
 
-/** A time holds when its field is left, or with Enter: half a date is not asked for. */
+/** Applies on blur or Enter, so that partial dates are not queried. */
 function End({
   label,
   ms,

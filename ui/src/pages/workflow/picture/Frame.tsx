@@ -2,10 +2,10 @@ import type { ReactNode } from "react";
 import type { Graph } from "../../../editor/graph";
 import classes from "./picture.module.css";
 
-/** A graph of so few nodes needs no tall picture. */
+/** Graphs up to this size use a shorter canvas. */
 const SMALL = 4;
 
-/** The room of a picture, which is kept before it is drawn: what stands below does not jump. */
+/** Reserves the canvas's space before it renders, to avoid layout shift. */
 export function Frame({ graph, children }: { graph: Graph; children: ReactNode }) {
   return (
     <div className={classes["frame"]} data-small={graph.nodes.length <= SMALL || undefined}>

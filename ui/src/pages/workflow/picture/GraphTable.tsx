@@ -15,7 +15,7 @@ import type { Values } from "./values";
 const text = liveText.picture;
 const words = workflowText.graph;
 
-/** The graph as a table, with the same values: for those who see no picture, and where there is no room for one. */
+/** The graph and its metrics as a table, for screen readers and narrow screens. */
 export function GraphTable({
   graph,
   store,

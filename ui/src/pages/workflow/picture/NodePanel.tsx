@@ -15,7 +15,7 @@ import { useNodeValue } from "./useValues";
 
 const text = liveText.node;
 
-/** How one node is: what it does, what has failed there, and what holds it up. */
+/** A step's description, errors and status. */
 export function NodePanel({ id, node }: { id: string; node: GraphNode }) {
   const value = useNodeValue(node.id);
   const pulse = useLive((live) => live.pulses[id]);

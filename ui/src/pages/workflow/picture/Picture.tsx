@@ -15,7 +15,7 @@ const NotePapers = lazy(() =>
   import("../../../canvas/NotePapers").then((module) => ({ default: module.NotePapers })),
 );
 
-/** Who stands out, as a text: it changes only when somebody begins or ceases to. */
+/** The highlights encoded as a string, which changes only when a highlight does. */
 function tones(values: Values): string {
   const told = [...values.nodes].flatMap(([id, { standing }]): [string, Tone][] => {
     if (standing === "failed" || standing === "stalled") return [[id, "bad"]];
@@ -24,7 +24,7 @@ function tones(values: Values): string {
   return JSON.stringify(told);
 }
 
-/** The graph with what it does now; or with the way that one message takes, and nothing else. */
+/** The graph with live metrics, or with only one message's path highlighted. */
 export function Picture({
   graph,
   store,

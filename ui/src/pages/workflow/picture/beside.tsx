@@ -9,7 +9,7 @@ import type { EdgeValue } from "./values";
 
 const text = liveText.picture;
 
-/** How a node stands, as a shape, and how many messages have failed there. */
+/** A step's status symbol and error count. */
 function Badge({ id }: { id: string }) {
   const value = useNodeValue(id);
   if (!value) return null;
@@ -22,7 +22,7 @@ function Badge({ id }: { id: string }) {
   );
 }
 
-/** How a node stands, in words. */
+/** A step's status as text. */
 function Figures({ id }: { id: string }) {
   const value = useNodeValue(id);
   if (!value) return "–";
@@ -36,7 +36,7 @@ function Figures({ id }: { id: string }) {
     .join(", ");
 }
 
-/** What takes an edge, and what waits at its end. */
+/** An edge's throughput and the backlog at its target. */
 function taking({ rate: perSecond, waiting = 0 }: EdgeValue): string {
   return waiting > 0 ? `${rate(perSecond)}, ${text.waiting(count(waiting))}` : rate(perSecond);
 }
@@ -51,5 +51,5 @@ function Wire({ id }: { id: string }) {
   );
 }
 
-/** What the live view shows beside the picture's own content. */
+/** The live view's canvas overlays. */
 export const LIVE: Beside = { Badge, Figures, Wire };

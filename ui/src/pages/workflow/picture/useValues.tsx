@@ -16,16 +16,19 @@ import {
 
 const ValuesContext = createContext<StoreApi<Values>>(createStore(() => NO_VALUES));
 
-/** Where the parts of a picture find their values. */
+/** Provides live values to canvas overlays. */
 export const ValuesProvider = ValuesContext.Provider;
 
-/** A place for the values of one picture. `Feed` keeps them, and draws nothing. */
+/** Creates the value store for one canvas. `Feed` updates it. */
 export function useValuesStore(): StoreApi<Values> {
   const [store] = useState(() => createStore<Values>(() => NO_VALUES));
   return store;
 }
 
-/** Takes over what is heard: apart from the picture, so that the picture is not drawn anew each time. */
+/**
+ * Writes status updates to the store. It is separate from the canvas, so that updates do not re-render the
+ * canvas.
+ */
 export function Feed({
   store,
   graph,
@@ -45,12 +48,12 @@ export function Feed({
   return null;
 }
 
-/** The value of one node; only its own changes draw anew. */
+/** One step's value. Re-renders only when that value changes. */
 export function useNodeValue(id: string): NodeValue | undefined {
   return useStore(use(ValuesContext), (values) => values.nodes.get(id));
 }
 
-/** What is said of one edge. A rate is never quite the same twice, so only another text draws anew. */
+/** An edge's label. Rates fluctuate constantly, so it re-renders only when the text changes. */
 export function useEdgeText(id: string, say: (value: EdgeValue) => string): string | undefined {
   return useStore(use(ValuesContext), ({ edges }) => {
     const value = edges.get(id);

@@ -2,20 +2,20 @@ import type { Pulse } from "../../../app/pulse";
 import { sinkIdOf, type Graph, type GraphEdge, type GraphNode } from "../../../editor/graph";
 import { standing, troubled, type Seen, type Standing } from "../../../status/states";
 
-/** What is shown of a node. */
+/** A step's live values. */
 export interface NodeValue {
   readonly standing: Standing;
-  /** Messages that have failed here since this run began. */
+  /** Errors since the run started. */
   readonly errors: number;
-  /** Messages that wait for it; only sinks have some. */
+  /** The backlog. Only sinks have one. */
   readonly waiting: number | undefined;
 }
 
-/** What is shown of an edge. */
+/** An edge's live values. */
 export interface EdgeValue {
-  /** Messages a second. */
+  /** Messages per second. */
   readonly rate: number | undefined;
-  /** Messages that wait at its end, where it is the only way there. */
+  /** The target's backlog, if this is its only incoming edge. */
   readonly waiting: number | undefined;
 }
 
@@ -26,7 +26,7 @@ export interface Values {
 
 export const NO_VALUES: Values = { nodes: new Map(), edges: new Map() };
 
-/** A graph with its edges by where they begin and end. */
+/** A graph with its edges indexed by source and target. */
 export interface Shape {
   readonly graph: Graph;
   readonly leaving: ReadonlyMap<string, readonly GraphEdge[]>;
@@ -48,12 +48,12 @@ export function shapeOf(graph: Graph): Shape {
   return { graph, leaving, entering };
 }
 
-/** What a node has said of a workflow, and what is counted from it. */
+/** A workflow's reported status and the rates derived from it. */
 export interface Heard extends Seen {
   readonly pulse: Pulse | undefined;
 }
 
-/** Says what each node and each edge of the version that runs is doing. */
+/** Computes the live values of each step and edge. */
 export function valuesOf({ graph, leaving, entering }: Shape, heard: Heard): Values {
   const { status, pulse, nowMs } = heard;
   const whole = standing(heard);
@@ -67,7 +67,7 @@ export function valuesOf({ graph, leaving, entering }: Shape, heard: Heard): Val
     if (trouble?.blocked != null) {
       const kind = status?.state === "failed" ? "failed" : troubled(trouble.blocked_since_ms, nowMs);
       troubles.set(node.id, kind);
-      // Where all that comes fails, nothing goes on.
+      // If every incoming message fails, nothing flows downstream.
     } else if (node.type !== "sink" && (pulse?.errorRates[node.id] ?? 0) > 0 && !passes(node.id)) {
       troubles.set(node.id, "failed");
     }
@@ -96,7 +96,7 @@ export function valuesOf({ graph, leaving, entering }: Shape, heard: Heard): Val
   return { nodes, edges };
 }
 
-/** How a node stands that is in no trouble itself. */
+/** The status of a step that has no error of its own. */
 function calm(whole: Standing, isReached: boolean): Standing {
   switch (whole) {
     case "failed":
@@ -110,7 +110,7 @@ function calm(whole: Standing, isReached: boolean): Standing {
   }
 }
 
-/** Nodes that messages can come to when nothing leaves those that are in trouble. */
+/** The steps that are still reachable when failing steps emit nothing. */
 function reachable({ graph, leaving }: Shape, troubles: ReadonlyMap<string, Standing>): ReadonlySet<string> {
   const open = graph.nodes.filter((node) => node.type === "source").map((node) => node.id);
   const found = new Set(open);
@@ -144,7 +144,7 @@ function sameMembers<T extends object>(one: T, other: T): boolean {
   return Object.entries(other).every(([name, value]) => Reflect.get(one, name) === value);
 }
 
-/** Keeps the values that say the same as before, so that only those are drawn anew that changed. */
+/** Reuses unchanged values, so that only changed elements re-render. */
 export function keptValues(before: Values, now: Values): Values {
   return { nodes: kept(before.nodes, now.nodes), edges: kept(before.edges, now.edges) };
 }

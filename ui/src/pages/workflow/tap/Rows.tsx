@@ -8,10 +8,10 @@ import classes from "./tap.module.css";
 
 const text = liveText.tap;
 
-/** So much of a payload stands in a row; the whole is one click away. */
+/** Maximum payload characters per row. Clicking a row shows the rest. */
 const LINE_CHARS_MAX = 300;
 
-/** The messages. `onRead` says when somebody begins or ends to read them: by pointer, or by keyboard. */
+/** The tapped messages. `onRead` reports when hover or focus enters or leaves the list. */
 export function Rows({
   rows,
   onOpen,

@@ -13,7 +13,7 @@ import { useTap } from "./useTap";
 
 const text = liveText.tap;
 
-/** A live sample of what takes an edge. It ends with the panel, and by itself after ten minutes. */
+/** A live sample of an edge's messages. It ends when the panel closes, or after ten minutes. */
 export function TapPanel({
   workflow,
   edge,
@@ -25,7 +25,7 @@ export function TapPanel({
   workflow: string;
   edge: GraphEdge;
   contains: string | undefined;
-  /** One of the messages is being followed: the others stay where they are. */
+  /** A message is being traced, so the list is paused. */
   isHeld: boolean;
   onContains: (text: string | undefined) => void;
   onOpen: (row: Row) => void;
@@ -64,7 +64,7 @@ export function TapPanel({
   );
 }
 
-/** How much of what there is is shown, or for how long there was nothing. */
+/** Shows the sampling rate, or how long the edge has been idle. */
 function Heard({ tap, isOpen }: { tap: Tap; isOpen: boolean }) {
   const now = useNow();
   const [openedMs] = useState(now);
@@ -84,7 +84,7 @@ function Heard({ tap, isOpen }: { tap: Tap; isOpen: boolean }) {
   );
 }
 
-/** The node searches: what does not fit is not sent. */
+/** A server-side filter: messages that do not match are not sent. */
 function Filter({
   value,
   onChange,

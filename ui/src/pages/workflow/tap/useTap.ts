@@ -4,14 +4,14 @@ import { arrived, counted, EMPTY, ended, held, type Tap } from "./sample";
 
 interface Tapped {
   readonly tap: Tap;
-  /** The node listens: what comes now is seen. */
+  /** Whether the tap is connected and receiving. */
   readonly isOpen: boolean;
   readonly error: unknown;
   readonly hold: (isStill: boolean) => void;
   readonly restart: () => void;
 }
 
-/** Looks at what takes an edge, for as long as the page shows it. */
+/** Taps an edge while the component is mounted. */
 export function useTap(workflow: string, edge: string, contains: string | undefined): Tapped {
   const [state, setState] = useState(EMPTY);
   const [isOpen, setOpen] = useState(false);

@@ -22,23 +22,23 @@ import { copyBundle, filled, type Choice, type Chosen, type CopyTemplate, type E
 
 const text = workflowText.template;
 
-/** What both ends have answered. */
+/** The connection test results of the source and sink. */
 interface Checked {
   readonly source: Probe | undefined;
   readonly sink: Probe | undefined;
-  /** Why the node did not even ask: something is missing, or is no value for its field. */
+  /** Validation errors that prevented a connection test. */
   readonly refused: readonly { readonly side: Side; readonly error: unknown }[];
-  /** What was checked: anything else has to be checked anew. */
+  /** The configuration that was tested. Any change requires a new test. */
   readonly of: string;
 }
 
-/** What is wrong with the fields of both ends. */
+/** The validation errors of the source and sink. */
 const problemsOf = (checked: Checked | undefined): ProblemAt[] =>
   (checked?.refused ?? []).flatMap(({ side, error }) =>
     placed(asProblem(error).at).map((problem) => ({ ...problem, pointer: `/${side}${problem.pointer}` })),
   );
 
-/** Asks for both ends of a copy, has them checked, then makes the workflow and starts it. */
+/** Collects and tests a template's source and sink, then creates and starts the workflow. */
 export function CopyDialog({
   template,
   taken,
@@ -55,7 +55,7 @@ export function CopyDialog({
   const id = idOf(name) || template.name;
   const [from, setSource] = useState<Chosen>();
   const [to, setSink] = useState<Chosen>();
-  /** The first kind that this node has. */
+  /** The first connector available on this node. */
   const usual = ({ kinds }: Choice): Chosen => ({
     type: kinds.find((kind) => connectors.some(({ type }) => type === kind)) ?? kinds[0] ?? "",
   });
@@ -106,12 +106,12 @@ export function CopyDialog({
   const made = make.data;
   return (
     <Modal
-      // With its fields: the first of them gets the focus.
+      // Open only once the fields exist, so that the first one receives focus.
       opened={!isPending}
       onClose={onClose}
       title={template.title}
       size="xl"
-      // A click beside it must not lose what was typed.
+      // Clicking outside must not discard the input.
       closeOnClickOutside={false}
       closeButtonProps={{ "aria-label": base.action.close }}
     >

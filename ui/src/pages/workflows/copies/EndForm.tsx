@@ -14,7 +14,7 @@ import type { Choice, Chosen, End } from "./templates";
 
 const text = workflowText.template;
 
-/** One end of a copy: which kind, and the little that it has to be told. */
+/** A template's source or sink: the connector and its essential settings. */
 export function EndForm({
   title,
   side,
@@ -38,7 +38,7 @@ export function EndForm({
   );
   const connector = ours.find((each) => each.type === value.type);
   if (!connector) return null;
-  // Pointers are the ids of fields, and both ends have a host.
+  // Pointers are used as input IDs, and both sides have a host.
   const pointer = `/${side}/config`;
   const own: Form["own"] = {
     ...databaseFields(side, connector, { ...value }, pointer),
@@ -74,7 +74,7 @@ export function EndForm({
       data={ours.map((each) => ({ value: each.type, label: each.title }))}
     />
   );
-  // Where it is comes first, and then who asks.
+  // The address comes before the credentials.
   const isPlaced = short.some(([name]) => name === "host");
   return (
     <Fieldset legend={title} p="sm">

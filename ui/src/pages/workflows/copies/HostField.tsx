@@ -5,13 +5,13 @@ import { workflowText } from "../../../text/workflows";
 import { addressOf } from "./address";
 
 interface Props extends FieldProps {
-  /** Whether somebody who opens the form begins here. */
+  /** Whether the input is focused when the form opens. */
   readonly isFirst: boolean;
-  /** Takes what a whole address says, for the fields beside this one. */
+  /** Receives the settings parsed from a URL, for the sibling fields. */
   readonly onAddress: (said: JsonObject) => void;
 }
 
-/** The host of a database. A whole address that is put here is spread over the fields once it is left. */
+/** A database host input. A full URL is split into the other fields on blur. */
 export function HostField({ isFirst, onAddress, ...props }: Props) {
   const { props: input } = useInput(props);
   const value = scalar(props.value);

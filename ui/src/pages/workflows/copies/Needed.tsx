@@ -7,13 +7,13 @@ import { workflowText } from "../../../text/workflows";
 
 const text = workflowText.template;
 
-/** What is only good to know holds nobody up. */
+/** Informational findings do not block the start. */
 const told = (probe: Probe) => (probe.findings ?? []).filter((finding) => finding.weight !== "note");
 
-/** Whether somebody has to read what an end says before the workflow starts. */
+/** Whether the user must review a test result before starting. */
 export const isNeeded = (probe: Probe) => !probe.ok || told(probe).length > 0;
 
-/** What both ends say before the workflow starts: what has to be mended, and what to know. */
+/** The errors and warnings from testing the source and sink. */
 export function Needed({
   source,
   sink,
@@ -21,7 +21,7 @@ export function Needed({
 }: {
   source: Probe;
   sink?: Probe;
-  /** It takes the focus: somebody has asked for it, and it may stand below what is seen. */
+  /** Takes focus, because the user requested it and it may be below the fold. */
   isNext?: boolean;
 }) {
   const works = source.ok && sink?.ok !== false;

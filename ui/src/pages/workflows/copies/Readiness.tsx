@@ -11,7 +11,7 @@ import { isNeeded, Needed } from "./Needed";
 
 const text = workflowText.template;
 
-/** The source of a workflow, if it is a database that has to be prepared: its kind copies tables first. */
+/** The workflow's source, if it is a CDC source with database prerequisites. */
 function useDatabase(workflow: string): string | undefined {
   const { data: held } = useQuery(workflowQuery(workflow));
   const source = held && graphOf(held.document).nodes.find((node) => node.type === "source")?.ref_id;
@@ -23,7 +23,7 @@ function useDatabase(workflow: string): string | undefined {
   return properties?.["tables"] && properties["snapshot"] ? source : undefined;
 }
 
-/** What the database of a workflow still needs, for whoever is about to start it. */
+/** The unmet database prerequisites, shown before starting a workflow. */
 export function Readiness({ workflow }: { workflow: string }) {
   const source = useDatabase(workflow);
   const may = useMay()("testSavedSource");

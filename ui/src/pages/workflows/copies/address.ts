@@ -4,8 +4,8 @@ import type { Json, JsonObject } from "../../../format/exact";
 const plain = (part: string) => (part === "" ? undefined : decodeURIComponent(part));
 
 /**
- * What the address of a database says, such as `postgres://ann@db.example.com:5432/shop`, by the names of the fields that ask for it.
- * Nothing where it is the name of a host alone.
+ * Parses a database URL such as `postgres://ann@db.example.com:5432/shop` into form fields. Returns
+ * `undefined` for a plain host name.
  */
 export function addressOf(typed: string): JsonObject | undefined {
   if (!/^[a-z]+:\/\/./i.test(typed.trim())) return undefined;

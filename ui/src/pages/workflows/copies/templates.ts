@@ -4,17 +4,17 @@ import { bundle, type Named } from "../catalog";
 
 const words = workflowText.template;
 
-/** What one end of a template may be. */
+/** The options for a template's source or sink. */
 export interface Choice {
-  /** Kinds of sources or of sinks, the usual one first. */
+  /** Connector types, the most common first. */
   readonly kinds: readonly string[];
-  /** What is filled in already; `id` is that of the workflow. */
+  /** Prefilled settings. `id` is the workflow's ID. */
   readonly given?: (id: string) => JsonObject;
-  /** Fields that are asked for beside the usual ones of its kind. */
+  /** Extra fields to show besides the connector's usual ones. */
   readonly asked?: readonly string[];
 }
 
-/** A workflow from one system to another, whose ends are filled in and checked. */
+/** A template that connects two systems, whose source and sink are configured and tested. */
 export interface CopyTemplate {
   readonly key: string;
   readonly title: string;
@@ -30,13 +30,13 @@ const BROKERS = ["kafka", "nats", "redis", "rabbitmq_queue", "mqtt"];
 const CHANGES: Choice = { kinds: ["postgres_cdc", "mysql_cdc"] };
 const WEBHOOK: Choice = { kinds: ["webhook"], given: (path) => ({ path }), asked: ["secret"] };
 const BROKER: Choice = { kinds: BROKERS };
-/** For messages that come from no table. */
+/** For messages that do not come from a table. */
 const TABLE: Choice = {
   kinds: DATABASES,
   given: (id) => ({ table: id.replaceAll("-", "_") }),
   asked: ["table"],
 };
-/** The whole message: it has to say which table it is of, and what was done. */
+/** Write the whole message, so that it includes the table and operation. */
 const WHOLE = { format: "json" };
 
 const fileOf = (id: string) => ({ filename: `data/${id}.ndjson` });
@@ -78,24 +78,24 @@ export const COPIES: readonly CopyTemplate[] = [
   ),
 ];
 
-/** An end of the workflow as it was filled in. */
+/** A configured source or sink. */
 export interface End {
   readonly type: string;
   readonly config: JsonObject;
 }
 
-/** The bundle that is made of what was said. */
+/** Builds the bundle from the user's input. */
 export const copyBundle = (workflow: Named, source: End, sink: End): Json =>
   bundle(workflow, { ...source }, { ...sink });
 
-/** An end of which at least the kind is chosen. */
+/** A source or sink whose connector has been selected. */
 export interface Chosen {
   readonly type: string;
-  /** Absent until somebody has changed something of it. */
+  /** Unset until the user edits it. */
   readonly config?: JsonObject;
 }
 
-/** An end as it stands: as its template fills it in, or as it was changed. */
+/** The effective configuration: the user's edits, or else the template's defaults. */
 export const filled = ({ type, config }: Chosen, { given }: Choice, id: string): End => ({
   type,
   config: config ?? given?.(id) ?? {},
