@@ -68,12 +68,12 @@ function packed(): Plugin {
  * a graph or the editor of texts, stays apart.
  */
 const SHARED = new RegExp(
-  "node_modules/(@mantine|@tabler|@tanstack/(?!(react-)?virtual)|lossless-json)/|/src/(api|app|format|forms|parts|status|text)/(?![Dd]iff|ThreeWay|Conflict|FormDialog|people|alerts|audit|schemas|settings|logs|cluster|discovery)",
+  "node_modules/(@mantine|@tabler|@tanstack/(?!(react-)?virtual)|lossless-json)/|/src/(api|app|format|forms|components|status|text)/(?![Dd]iff|ThreeWay|Conflict|FormDialog|users|alerts|audit|schemas|settings|logs|cluster|discovery)",
 );
 /** What only those need who fill a form in. */
 const FORMS = new RegExp(
   "@mantine/core/.*/(TagsInput|Select|MultiSelect|Autocomplete|Combobox|Pill|PillsInput|NumberInput|NativeSelect|Switch|Pagination)/" +
-    "|/src/forms/(containers|scalars|Field|schema|JsonText|ProgramField|Keys|NewId|suggest|placed|drafts|Listing)|/src/editor/described|/src/parts/(listing|bulk|labels/Tags(Field|Dialog))|/src/text/(editor|people|schemas|settings)",
+    "|/src/forms/(containers|scalars|Field|schema|JsonText|ProgramField|MessageWithKeyLinks|NewId|suggest|fieldErrors|drafts|Listing)|/src/editor/described|/src/components/(listing|bulk|labels/Tags(Field|Dialog))|/src/text/(editor|users|schemas|settings)",
 );
 const groups = [
   { name: "frame", tags: ["$initial" as const] },
@@ -84,7 +84,7 @@ const groups = [
   // Of pages that lead to each other.
   {
     name: "pages",
-    test: /\/src\/(pages\/(workflows?\/(?!copies|journey\/(Journey|Steps|Payload))|dead-letters\/letters)|canvas\/(useEnds|faces))/,
+    test: /\/src\/(pages\/(workflows?\/(?!wizard|trace\/(MessageTrace|Steps|Payload))|dead-letters\/letters)|canvas\/(useConnections|appearance))/,
     minShareCount: 2,
     maxModuleSize: 50_000,
   },

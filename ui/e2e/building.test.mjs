@@ -65,7 +65,7 @@ test("a note is written, moved, coloured, copied and undone, by keys and by poin
   await note("note-2").waitFor();
   await bar.press("Control+z");
   await note("note-2").waitFor({ state: "detached" });
-  assert.deepEqual(await looks(page, ".bench-middle"), []);
+  assert.deepEqual(await looks(page, ".workbench-middle"), []);
   // It is in the draft: it is there again, also where the graph is a list.
   await page.getByText(/draft saved/).waitFor();
   for (const size of [NARROW, WIDE]) {
@@ -86,7 +86,7 @@ test("on a phone a note is written, coloured and taken back, and covers no node 
   await note("note-1").waitFor({ state: "detached" });
   await button("Undo").click();
   await note("note-1").waitFor();
-  assert.deepEqual(await looks(page, ".bench-middle"), []);
+  assert.deepEqual(await looks(page, ".workbench-middle"), []);
   await page.setViewportSize(WIDE);
   await page.locator(".note", { hasText: "From the train" }).waitFor();
   const [first, written] = [

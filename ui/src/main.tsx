@@ -9,7 +9,7 @@ import { RouterProvider } from "@tanstack/react-router";
 import { StrictMode } from "react";
 import { createRoot } from "react-dom/client";
 import { asProblem } from "./api/problem";
-import { makeRouter } from "./app/router";
+import { createAppRouter } from "./app/router";
 import { meQuery } from "./app/session";
 import { theme } from "./app/theme";
 
@@ -34,7 +34,7 @@ const client = new QueryClient({
     },
   },
 });
-const router = makeRouter(client);
+const router = createAppRouter(client);
 
 // Load the current user and the page in parallel. Consumers handle the errors.
 client.query(meQuery).catch(noop);

@@ -1,5 +1,5 @@
 import { queryOptions } from "@tanstack/react-query";
-import { api, data, own, type Schemas } from "./client";
+import { api, data, csrfHeader, type Schemas } from "./client";
 
 export type Alert = Schemas["Alert"];
 export type Notice = Schemas["Notice"];
@@ -27,9 +27,11 @@ export const rulesQuery = queryOptions({
 
 /** Suppresses notifications for an alert for a duration such as `4h`. */
 export const silence = (id: string, time: string) =>
-  data(api.POST("/api/alerts/{id}/silence", { params: { ...own, path: { id } }, body: { for: time } }));
+  data(
+    api.POST("/api/alerts/{id}/silence", { params: { ...csrfHeader, path: { id } }, body: { for: time } }),
+  );
 
 export const unsilence = (id: string) =>
-  data(api.DELETE("/api/alerts/{id}/silence", { params: { ...own, path: { id } } }));
+  data(api.DELETE("/api/alerts/{id}/silence", { params: { ...csrfHeader, path: { id } } }));
 
-export const testNotifications = () => data(api.POST("/api/settings/test", { params: own }));
+export const testNotifications = () => data(api.POST("/api/settings/test", { params: csrfHeader }));

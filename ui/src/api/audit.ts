@@ -28,7 +28,7 @@ export interface AuditPage {
   readonly next: number | undefined;
 }
 
-interface Read {
+interface RawAuditPage {
   data: (Omit<AuditEntry, "sequence"> & { sequence: unknown })[];
   next?: unknown;
 }
@@ -37,7 +37,7 @@ const number = (value: unknown): number => Number(isLosslessNumber(value) ? valu
 
 /** Parses a page of the audit log without rounding numbers. */
 export function auditPage(text: string): AuditPage {
-  const read = parse(text) as Read;
+  const read = parse(text) as RawAuditPage;
   return {
     data: read.data.map((entry) => ({ ...entry, sequence: number(entry.sequence) })),
     next: read.next == null ? undefined : number(read.next),

@@ -34,36 +34,36 @@ client.use(guard);
 /** The typed API client: `api.GET("/api/workflows", …)`. Unwrap responses with `data` or `versioned`. */
 export const api = client;
 
-interface Answer<T> {
+interface ApiResponse<T> {
   data?: T;
   error?: unknown;
   response: Response;
 }
 
 /** Placeholder for the CSRF header, which `guard` fills in. */
-export const own = { header: { "X-CSRF-Token": "" } } as const;
+export const csrfHeader = { header: { "X-CSRF-Token": "" } } as const;
 
 /** Sends a request body verbatim, so that numbers keep full precision. */
-export const asWritten = (text: string) => ({
+export const rawBody = (text: string) => ({
   body: text as never,
   bodySerializer: (body: unknown) => body as string,
 });
 
-function refusal(answer: Answer<unknown>): Problem {
+function refusal(answer: ApiResponse<unknown>): Problem {
   const body = answer.error;
   const shape = typeof body === "object" && body !== null ? (body as Partial<ProblemBody>) : {};
   return new Problem(answer.response.status, shape);
 }
 
 /** Returns the response body, or throws the API error. */
-export async function data<T>(asked: Promise<Answer<T>>): Promise<T> {
+export async function data<T>(asked: Promise<ApiResponse<T>>): Promise<T> {
   const answer = await asked;
   if (!answer.response.ok) throw refusal(answer);
   return answer.data as T;
 }
 
 /** Returns the response body and its ETag, for a conditional update. */
-export async function versioned<T>(asked: Promise<Answer<T>>): Promise<{ document: T; etag: string }> {
+export async function versioned<T>(asked: Promise<ApiResponse<T>>): Promise<{ document: T; etag: string }> {
   const answer = await asked;
   if (!answer.response.ok) throw refusal(answer);
   return { document: answer.data as T, etag: answer.response.headers.get("etag") ?? "" };

@@ -1,5 +1,5 @@
 import { queryOptions } from "@tanstack/react-query";
-import { api, data, own, type Schemas } from "./client";
+import { api, data, csrfHeader, type Schemas } from "./client";
 
 export type Cluster = Schemas["Cluster"];
 export type Member = Schemas["Member"];
@@ -7,20 +7,20 @@ export type Worker = Schemas["WorkerView"];
 export type Backlog = Schemas["Backlog"];
 
 /** Polling interval while the page is visible. */
-const ASKED_EVERY_MS = 2_000;
+const POLL_INTERVAL_MS = 2_000;
 
 /** Request timeout, so that a hung request does not block the next poll. */
-const GIVEN_UP_MS = 5_000;
+const REQUEST_TIMEOUT_MS = 5_000;
 
 /** Polling retries by itself, so a failed request is reported immediately. */
-const watched = { refetchInterval: ASKED_EVERY_MS, retry: false, staleTime: 1_000 } as const;
+const polling = { refetchInterval: POLL_INTERVAL_MS, retry: false, staleTime: 1_000 } as const;
 
-const until = (signal: AbortSignal) => AbortSignal.any([signal, AbortSignal.timeout(GIVEN_UP_MS)]);
+const until = (signal: AbortSignal) => AbortSignal.any([signal, AbortSignal.timeout(REQUEST_TIMEOUT_MS)]);
 
 /** This node's view of the cluster. Polled faster, so that a lost node shows within three seconds. */
 export const clusterQuery = queryOptions({
   queryKey: ["cluster"],
-  ...watched,
+  ...polling,
   refetchInterval: 1_000,
   queryFn: ({ signal }) => data(api.GET("/api/cluster", { signal: until(signal) })),
 });
@@ -28,14 +28,14 @@ export const clusterQuery = queryOptions({
 /** All workers. */
 export const workersQuery = queryOptions({
   queryKey: ["workers"],
-  ...watched,
+  ...polling,
   queryFn: ({ signal }) => data(api.GET("/api/workers", { signal: until(signal) })),
 });
 
 /** The backlogs on each node's disk. */
 export const backlogsQuery = queryOptions({
   queryKey: ["backlogs"],
-  ...watched,
+  ...polling,
   queryFn: ({ signal }) => data(api.GET("/api/backlogs", { signal: until(signal) })),
 });
 
@@ -43,22 +43,22 @@ export const backlogsQuery = queryOptions({
 export const leasesQuery = (page: number, limit: number) =>
   queryOptions({
     queryKey: ["workflows", "leases", page, limit],
-    ...watched,
+    ...polling,
     queryFn: ({ signal }) =>
       data(api.GET("/api/workflows", { params: { query: { page, limit } }, signal: until(signal) })),
   });
 
 /** Transfers leadership to a node. */
-export const lead = (name: string) =>
-  data(api.POST("/api/cluster/nodes/{name}/lead", { params: { ...own, path: { name } } }));
+export const transferLeadership = (name: string) =>
+  data(api.POST("/api/cluster/nodes/{name}/lead", { params: { ...csrfHeader, path: { name } } }));
 
 /** Removes a node from the cluster. */
 export const removeNode = (name: string) =>
-  data(api.DELETE("/api/cluster/nodes/{name}", { params: { ...own, path: { name } } }));
+  data(api.DELETE("/api/cluster/nodes/{name}", { params: { ...csrfHeader, path: { name } } }));
 
 /** Drains a worker, or lets it accept workflows again. */
 export const setDraining = (id: string, draining: boolean) => {
-  const params = { ...own, path: { id } };
+  const params = { ...csrfHeader, path: { id } };
   return draining
     ? data(api.POST("/api/workers/{id}/drain", { params }))
     : data(api.POST("/api/workers/{id}/resume", { params }));
@@ -66,4 +66,4 @@ export const setDraining = (id: string, draining: boolean) => {
 
 /** Abandons the backlog of a stream whose node will not come back. */
 export const declareLost = (body: Schemas["Loss"]) =>
-  data(api.POST("/api/backlogs/declare-lost", { params: own, body }));
+  data(api.POST("/api/backlogs/declare-lost", { params: csrfHeader, body }));

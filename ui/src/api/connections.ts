@@ -1,7 +1,7 @@
 import { keepPreviousData, queryOptions } from "@tanstack/react-query";
 import { isObject, parseExact, printExact, without, type JsonObject } from "../format/exact";
 import { withTheirTags } from "../format/tags";
-import { api, asWritten, data, own, versioned, type Schemas } from "./client";
+import { api, rawBody, data, csrfHeader, versioned, type Schemas } from "./client";
 import type { ListQuery } from "./lists";
 import { asProblem } from "./problem";
 
@@ -48,7 +48,7 @@ export const OPERATIONS = {
 } as const;
 
 /** A loaded source or sink, with the ETag that updates are based on. */
-export interface HeldConnection {
+export interface LoadedConnection {
   readonly document: JsonObject;
   readonly etag: string;
   readonly changedAt: string;
@@ -56,7 +56,7 @@ export interface HeldConnection {
 
 const ADDED = ["etag", "created_at", "changed_at"];
 
-function held(text: string, etag: string): HeldConnection {
+function held(text: string, etag: string): LoadedConnection {
   const exact = parseExact(text);
   const whole = isObject(exact) ? exact : {};
   const changedAt = typeof whole["changed_at"] === "string" ? whole["changed_at"] : "";
@@ -88,7 +88,7 @@ export const connectionsQuery = (side: Side, query: ListQuery) =>
     queryFn: () => data(api.GET(PATHS[side].all, { params: { query } })),
   });
 
-export async function readConnection(side: Side, id: string): Promise<HeldConnection> {
+export async function readConnection(side: Side, id: string): Promise<LoadedConnection> {
   const asked = api.GET(PATHS[side].one, { params: { path: { id } }, parseAs: "text" });
   const { document, etag } = await versioned<string>(asked);
   return held(document, etag);
@@ -112,16 +112,16 @@ export const usersOf = async (side: Side, id: string) =>
 export const usersQuery = (side: Side, id: string) =>
   queryOptions({ queryKey: [side, "one", id, "workflows"], queryFn: () => usersOf(side, id) });
 
-const matching = (etag: string) => ({ header: { ...own.header, "If-Match": etag } });
+const matching = (etag: string) => ({ header: { ...csrfHeader.header, "If-Match": etag } });
 
 /** Serializes a document with its name trimmed. */
 function written(document: JsonObject) {
   const name = document["name"];
-  return asWritten(printExact(typeof name === "string" ? { ...document, name: name.trim() } : document));
+  return rawBody(printExact(typeof name === "string" ? { ...document, name: name.trim() } : document));
 }
 
 export const createConnection = (side: Side, document: JsonObject) =>
-  data(api.POST(PATHS[side].all, { params: own, ...written(document) }));
+  data(api.POST(PATHS[side].all, { params: csrfHeader, ...written(document) }));
 
 /** Maximum number of IDs to try before asking the user. */
 const NAMES_MAX = 20;
@@ -169,8 +169,8 @@ export const deleteConnection = (side: Side, id: string, etag: string) =>
 
 /** Tests the form's configuration. Secrets that were not retyped use their stored values. */
 export const testConnection = (side: Side, document: JsonObject) =>
-  data(api.POST(PATHS[side].test, { params: own, ...asWritten(printExact(document)) }));
+  data(api.POST(PATHS[side].test, { params: csrfHeader, ...rawBody(printExact(document)) }));
 
 /** Tests the saved configuration of a source or sink. */
 export const testSaved = (side: Side, id: string) =>
-  data(api.POST(PATHS[side].saved, { params: { path: { id }, ...own } }));
+  data(api.POST(PATHS[side].saved, { params: { path: { id }, ...csrfHeader } }));

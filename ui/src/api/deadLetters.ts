@@ -1,5 +1,5 @@
 import { queryOptions } from "@tanstack/react-query";
-import { api, data, own, type Schemas } from "./client";
+import { api, data, csrfHeader, type Schemas } from "./client";
 
 export type DeadLetter = Schemas["DeadLetter"];
 export type DeadLetterPage = Schemas["DeadLetterPage"];
@@ -28,7 +28,7 @@ export interface LetterFilter {
   readonly closed?: boolean;
 }
 
-interface Piece {
+interface PageQuery {
   /** The lowest sequence number to return. */
   readonly from?: number;
   /** Maximum results per node. */
@@ -36,7 +36,7 @@ interface Piece {
 }
 
 /** A page of a workflow's dead letters, from every node that responds. */
-export const lettersQuery = (workflow: string, filter: LetterFilter, piece: Piece) =>
+export const lettersQuery = (workflow: string, filter: LetterFilter, piece: PageQuery) =>
   queryOptions({
     queryKey: ["dead-letters", workflow, "list", filter, piece] as const,
     // Keep the previous page while the next one loads, but not results of a different filter.
@@ -82,7 +82,7 @@ export const replayLetter = (
 ) =>
   data(
     api.POST("/api/workflows/{id}/dead-letters/{node}/{seq}/replay", {
-      params: { ...own, path: { id: workflow, node, seq } },
+      params: { ...csrfHeader, path: { id: workflow, node, seq } },
       body: message === undefined ? {} : { message },
     }),
   );
@@ -91,22 +91,25 @@ export const replayLetter = (
 export const discardLetter = (workflow: string, { node, seq }: Pick<DeadLetter, "node" | "seq">) =>
   data(
     api.POST("/api/workflows/{id}/dead-letters/discard", {
-      params: { ...own, path: { id: workflow } },
+      params: { ...csrfHeader, path: { id: workflow } },
       body: { node, seqs: [seq], all: false },
     }),
   );
 
 /** Starts a server-side job that replays or discards dead letters in sequence. */
-export const beginJob = (workflow: string, body: Schemas["JobDraft"]) =>
+export const startJob = (workflow: string, body: Schemas["JobDraft"]) =>
   data(
-    api.POST("/api/workflows/{id}/dead-letters/jobs", { params: { ...own, path: { id: workflow } }, body }),
+    api.POST("/api/workflows/{id}/dead-letters/jobs", {
+      params: { ...csrfHeader, path: { id: workflow } },
+      body,
+    }),
   );
 
 export const cancelJob = (id: string) =>
-  data(api.POST("/api/jobs/{id}/cancel", { params: { ...own, path: { id } } }));
+  data(api.POST("/api/jobs/{id}/cancel", { params: { ...csrfHeader, path: { id } } }));
 
 /** Polling interval for job progress. */
-const WATCHED_MS = 1_000;
+const JOB_POLL_MS = 1_000;
 
 /** Running and finished jobs. The server stores them, so they survive a page reload. */
 export const jobsQuery = (workflow?: string) =>
@@ -116,14 +119,14 @@ export const jobsQuery = (workflow?: string) =>
       (await data(api.GET("/api/jobs", { params: { query: workflow === undefined ? {} : { workflow } } })))
         .data,
     refetchInterval: ({ state }) =>
-      state.data?.some((job) => job.state === "running") ? WATCHED_MS : 10_000,
+      state.data?.some((job) => job.state === "running") ? JOB_POLL_MS : 10_000,
   });
 
 /** Maximum dead letters per node to scan for replays that failed again. */
 const AGAIN_MAX = 1_000;
 
 /** The number of messages replayed by a job that have failed again. */
-export const againQuery = ({ id, workflow, action, dry_run: isDry, changed, nodes }: Job) =>
+export const failedAgainQuery = ({ id, workflow, action, dry_run: isDry, changed, nodes }: Job) =>
   queryOptions({
     queryKey: ["jobs", "again", id],
     enabled: action === "replay" && !isDry && changed > 0,
@@ -145,5 +148,5 @@ export const jobQuery = (id: string) =>
   queryOptions({
     queryKey: ["jobs", "one", id],
     queryFn: () => data(api.GET("/api/jobs/{id}", { params: { path: { id } } })),
-    refetchInterval: ({ state }) => (state.data?.state === "running" ? WATCHED_MS / 2 : false),
+    refetchInterval: ({ state }) => (state.data?.state === "running" ? JOB_POLL_MS / 2 : false),
   });

@@ -1,5 +1,5 @@
 import { isObject, member, parseExact, printExact, type Json, type JsonObject } from "../format/exact";
-import { api, asWritten, data, own, type Schemas } from "./client";
+import { api, rawBody, data, csrfHeader, type Schemas } from "./client";
 import type { Side } from "./connections";
 
 export type Dataset = Omit<Schemas["Dataset"], "columns">;
@@ -31,10 +31,10 @@ const DIRECTION = { sources: "source", sinks: "sink" } as const;
 
 /** Lists the datasets that a source or sink can see. */
 export async function listDatasets(side: Side, document: JsonObject): Promise<readonly Dataset[]> {
-  const params = { ...own, path: { direction: DIRECTION[side] }, query: { brief: true } };
+  const params = { ...csrfHeader, path: { direction: DIRECTION[side] }, query: { brief: true } };
   const asked = api.POST("/api/connectors/{direction}/discover", {
     params,
-    ...asWritten(printExact(document)),
+    ...rawBody(printExact(document)),
   });
   return (await data(asked)).datasets;
 }
@@ -43,8 +43,8 @@ export async function listDatasets(side: Side, document: JsonObject): Promise<re
 export async function sampleOf(side: Side, document: JsonObject, sample: string): Promise<Sample> {
   const query = { brief: true, sample, messages: SAMPLE_ROWS };
   const asked = api.POST("/api/connectors/{direction}/discover", {
-    params: { ...own, path: { direction: DIRECTION[side] }, query },
-    ...asWritten(printExact(document)),
+    params: { ...csrfHeader, path: { direction: DIRECTION[side] }, query },
+    ...rawBody(printExact(document)),
     parseAs: "text",
   });
   const found = parseExact(await data<string>(asked));

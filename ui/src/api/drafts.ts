@@ -1,13 +1,13 @@
 import { queryOptions } from "@tanstack/react-query";
 import { isObject, member, parseExact, printExact, type JsonObject } from "../format/exact";
-import { api, asWritten, data, own, type Schemas } from "./client";
+import { api, rawBody, data, csrfHeader, type Schemas } from "./client";
 import { asProblem } from "./problem";
 
 /** A draft's metadata, without its content. */
-export type DraftNote = Schemas["DraftNote"];
+export type DraftSummary = Schemas["DraftNote"];
 
 /** A workflow draft as stored on the server. */
-export interface KeptDraft {
+export interface StoredDraft {
   /** The version that the draft is based on; `undefined` for a new workflow. */
   readonly base: number | undefined;
   readonly document: JsonObject;
@@ -17,7 +17,7 @@ export interface KeptDraft {
 const at = (id: string) => ({ path: { id } });
 
 /** Parses a draft without rounding numbers. */
-export function readDraft(text: string): KeptDraft {
+export function readDraft(text: string): StoredDraft {
   const kept = parseExact(text);
   const document = member(kept, "document");
   const base = member(kept, "base_version");
@@ -29,7 +29,7 @@ export function readDraft(text: string): KeptDraft {
 }
 
 /** Serializes a draft without changing its numbers. */
-export const writeDraft = ({ base, document, changedMs }: KeptDraft): string =>
+export const writeDraft = ({ base, document, changedMs }: StoredDraft): string =>
   printExact({ ...(base === undefined ? {} : { base_version: base }), document, changed_ms: changedMs });
 
 /** The current user's draft of a workflow, or `null` if there is none. */
@@ -40,7 +40,7 @@ export const draftQuery = (id: string) =>
     staleTime: 0,
     gcTime: 0,
     refetchOnWindowFocus: false,
-    queryFn: async (): Promise<KeptDraft | null> => {
+    queryFn: async (): Promise<StoredDraft | null> => {
       try {
         const asked = api.GET("/api/workflows/{id}/draft", { params: at(id), parseAs: "text" });
         return readDraft(await data<string>(asked));
@@ -52,21 +52,21 @@ export const draftQuery = (id: string) =>
   });
 
 /** Saves a draft. */
-export async function keepDraft(id: string, base: number | undefined, document: JsonObject): Promise<void> {
+export async function saveDraft(id: string, base: number | undefined, document: JsonObject): Promise<void> {
   const body = { ...(base === undefined ? {} : { base_version: base }), document };
   await data(
     api.PUT("/api/workflows/{id}/draft", {
-      params: { ...own, ...at(id) },
-      ...asWritten(printExact(body)),
+      params: { ...csrfHeader, ...at(id) },
+      ...rawBody(printExact(body)),
     }),
   );
 }
 
-export const dropDraft = (id: string) =>
-  data(api.DELETE("/api/workflows/{id}/draft", { params: { ...own, ...at(id) } }));
+export const deleteDraft = (id: string) =>
+  data(api.DELETE("/api/workflows/{id}/draft", { params: { ...csrfHeader, ...at(id) } }));
 
 /** Other users' drafts of a workflow. */
-export const othersQuery = (id: string) =>
+export const otherDraftsQuery = (id: string) =>
   queryOptions({
     queryKey: ["draft", id, "others"],
     refetchInterval: 15_000,

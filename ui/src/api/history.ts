@@ -2,15 +2,15 @@ import { queryOptions } from "@tanstack/react-query";
 import { api, data, type Schemas } from "./client";
 
 export type History = Schemas["History"];
-export type Happening = Schemas["Event"];
-export type Told = Schemas["Timeline"];
+export type HistoryEvent = Schemas["Event"];
+export type TimelineResponse = Schemas["Timeline"];
 
 /** Time ranges for charts and timelines, ending now. */
 export const RANGES = { "1h": 3_600_000, "12h": 43_200_000, "2d": 172_800_000, "30d": 2_592_000_000 };
 export type Range = keyof typeof RANGES;
 
 /** The scope of a history query. Empty means everything. */
-export interface Whose {
+export interface HistoryScope {
   readonly workflow?: string;
   readonly source?: string;
   readonly sink?: string;
@@ -18,7 +18,7 @@ export interface Whose {
 }
 
 /** Throughput, backlog and error time series. */
-export const historyQuery = (whose: Whose, range: Range) =>
+export const historyQuery = (whose: HistoryScope, range: Range) =>
   queryOptions({
     queryKey: ["history", whose, range],
     queryFn: () => {

@@ -1,5 +1,5 @@
 import { expect, test, vi } from "vitest";
-import { changeTags, favouritesQuery, markFavourite } from "./labels";
+import { changeTags, favoritesQuery, setFavorite } from "./labels";
 
 /** Mocks the server with a sequence of responses. */
 function answers(...all: [status: number, body: string | null][]) {
@@ -35,13 +35,13 @@ test("what is tagged so already is not saved again", async () => {
 
 test("a node that knows no favourites has none", async () => {
   answers([404, '{"status": 404}']);
-  const ask = favouritesQuery.queryFn as () => Promise<unknown>;
+  const ask = favoritesQuery.queryFn as () => Promise<unknown>;
   expect(await ask()).toEqual({ workflows: [], sources: [], sinks: [] });
 });
 
 test("a mark is set and taken away", async () => {
   const asked = answers([204, null], [204, null]);
-  await markFavourite("sinks", "out", true);
-  await markFavourite("sinks", "out", false);
+  await setFavorite("sinks", "out", true);
+  await setFavorite("sinks", "out", false);
   expect(asked).toEqual(["PUT /api/me/favourites/sinks/out", "DELETE /api/me/favourites/sinks/out"]);
 });

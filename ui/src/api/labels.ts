@@ -2,17 +2,17 @@ import { queryOptions } from "@tanstack/react-query";
 import { printExact } from "../format/exact";
 import { retagged, tagsOf, type TagChange } from "../format/tags";
 import { labelText } from "../text/labels";
-import { api, data, own } from "./client";
+import { api, data, csrfHeader } from "./client";
 import { OPERATIONS, readConnection, updateConnection } from "./connections";
-import type { Kind } from "./lists";
+import type { ResourceKind } from "./lists";
 import { asProblem } from "./problem";
 import { readWorkflow, saveWorkflow } from "./workflows";
 
 /** Tag usage counts per resource type. */
-export type Tags = Record<Kind, Record<string, number>>;
+export type Tags = Record<ResourceKind, Record<string, number>>;
 
 /** The IDs of a user's favorites. */
-export type Favourites = Record<Kind, string[]>;
+export type Favorites = Record<ResourceKind, string[]>;
 
 /** In a mixed-version cluster, older nodes do not support labels. Treat that as having none. */
 async function orNone<T>(asked: Promise<T>, none: T): Promise<T> {
@@ -29,29 +29,29 @@ export const tagsQuery = queryOptions({
   queryFn: () => orNone<Tags>(data(api.GET("/api/tags")), { workflows: {}, sources: {}, sinks: {} }),
 });
 
-export const favouritesQuery = queryOptions({
+export const favoritesQuery = queryOptions({
   queryKey: ["favourites"],
   staleTime: 60_000,
   queryFn: () =>
-    orNone<Favourites>(data(api.GET("/api/me/favourites")), { workflows: [], sources: [], sinks: [] }),
+    orNone<Favorites>(data(api.GET("/api/me/favourites")), { workflows: [], sources: [], sinks: [] }),
 });
 
 /** Adds or removes a favorite for the current user. */
-export const markFavourite = (kind: Kind, id: string, on: boolean) => {
-  const params = { path: { kind, id }, ...own };
+export const setFavorite = (kind: ResourceKind, id: string, on: boolean) => {
+  const params = { path: { kind, id }, ...csrfHeader };
   const path = "/api/me/favourites/{kind}/{id}";
   return data(on ? api.PUT(path, { params }) : api.DELETE(path, { params }));
 };
 
 /** The operation that saves a resource, including its tags. */
-export const SAVES: Readonly<Record<Kind, string>> = {
+export const SAVE_OPERATIONS: Readonly<Record<ResourceKind, string>> = {
   workflows: "updateWorkflow",
   sources: OPERATIONS.sources.update,
   sinks: OPERATIONS.sinks.update,
 };
 
 /** Applies a tag change to the latest version of a resource. Returns whether anything changed. */
-export async function changeTags(kind: Kind, id: string, change: TagChange): Promise<boolean> {
+export async function changeTags(kind: ResourceKind, id: string, change: TagChange): Promise<boolean> {
   const { document, etag } = await (kind === "workflows" ? readWorkflow(id) : readConnection(kind, id));
   const next = retagged(document, change);
   if (next === document) return false;

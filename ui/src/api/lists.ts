@@ -2,10 +2,10 @@ import { queryOptions } from "@tanstack/react-query";
 import { api, data } from "./client";
 
 /** Resource types with paginated lists. */
-export type Kind = "workflows" | "sources" | "sinks";
+export type ResourceKind = "workflows" | "sources" | "sinks";
 
 /** List filters. */
-export interface Narrow {
+export interface ListFilter {
   readonly search?: string;
   readonly tag?: string;
   /** Only the current user's favorites. */
@@ -17,7 +17,7 @@ export interface Narrow {
 }
 
 /** A page of a list. */
-export interface ListQuery extends Narrow {
+export interface ListQuery extends ListFilter {
   readonly page?: number;
   readonly limit?: number;
 }
@@ -28,14 +28,14 @@ const PATHS = { workflows: "/api/workflows", sources: "/api/sources", sinks: "/a
 const PAGE_MAX = 200;
 
 /** The total count, ignoring filters. */
-export const countQuery = (kind: Kind) =>
+export const countQuery = (kind: ResourceKind) =>
   queryOptions({
     queryKey: [kind, "count"],
     queryFn: async () => (await data(api.GET(PATHS[kind], { params: { query: { limit: 1 } } }))).total,
   });
 
 /** The IDs of all matching resources, across all pages. */
-export async function matchingIds(kind: Kind, narrow: Narrow): Promise<string[]> {
+export async function matchingIds(kind: ResourceKind, narrow: ListFilter): Promise<string[]> {
   // The overview returns all workflows in one small response; the list would include their documents.
   if (kind === "workflows" && Object.keys(narrow).length === 0)
     return (await data(api.GET("/api/overview"))).data.map(({ id }) => id);

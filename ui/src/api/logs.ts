@@ -21,7 +21,7 @@ export function readLogs(filter: LogFilter, from: number): Promise<Schemas["Logs
 }
 
 /** Log lines from the minute around a timestamp. */
-export const thenQuery = (filter: LogFilter, at: number) =>
+export const logsAroundQuery = (filter: LogFilter, at: number) =>
   queryOptions({
     queryKey: ["logs", filter, at],
     queryFn: () => {

@@ -1,8 +1,8 @@
 import { infiniteQueryOptions, queryOptions } from "@tanstack/react-query";
-import { api, data, own, type Schemas } from "./client";
+import { api, data, csrfHeader, type Schemas } from "./client";
 
-export type KeptMessage = Schemas["KeptMessage"];
-export type KeptPage = Schemas["KeptPage"];
+export type RetainedMessage = Schemas["KeptMessage"];
+export type RetainedPage = Schemas["KeptPage"];
 
 /** Message filters. */
 export interface MessageFilter {
@@ -14,7 +14,7 @@ export interface MessageFilter {
 const PAGE = 50;
 
 /** A message by sequence number, with as much of its payload as the API returns. */
-export const messageQuery = (id: string, { node, seq }: KeptMessage) =>
+export const messageQuery = (id: string, { node, seq }: RetainedMessage) =>
   queryOptions({
     queryKey: ["messages", id, "one", node, seq],
     queryFn: () =>
@@ -43,12 +43,12 @@ export const messagesQuery = (id: string, filter: MessageFilter) =>
   });
 
 /** Resends a range of messages and returns what remains. */
-export function sendAgain(id: string, body: Schemas["SendAgain"]): Promise<Schemas["SentAgain"]> {
-  const params = { ...own, path: { id } };
+export function resendMessages(id: string, body: Schemas["SendAgain"]): Promise<Schemas["SentAgain"]> {
+  const params = { ...csrfHeader, path: { id } };
   return data(api.POST("/api/workflows/{id}/messages/send-again", { params, body }));
 }
 
 /** Sends a test message to a push source through the node. */
 export function publish(id: string, body: Schemas["TestMessage"]): Promise<Schemas["Published"]> {
-  return data(api.POST("/api/sources/{id}/publish", { params: { ...own, path: { id } }, body }));
+  return data(api.POST("/api/sources/{id}/publish", { params: { ...csrfHeader, path: { id } }, body }));
 }

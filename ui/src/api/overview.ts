@@ -2,7 +2,7 @@ import { queryOptions } from "@tanstack/react-query";
 import { api, data, type Schemas } from "./client";
 
 /** A workflow summary: whether it is enabled, and its status. */
-export type Brief = Schemas["WorkflowBrief"];
+export type WorkflowBrief = Schemas["WorkflowBrief"];
 
 /**
  * All workflows in a single response, so that no problem hides on a later page. Includes source and sink

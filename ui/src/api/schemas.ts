@@ -1,5 +1,5 @@
 import { keepPreviousData, queryOptions } from "@tanstack/react-query";
-import { api, data, own, versioned, type Schemas } from "./client";
+import { api, data, csrfHeader, versioned, type Schemas } from "./client";
 
 export type SchemaView = Schemas["SchemaView"];
 export type SchemaVersion = Schemas["SchemaVersionView"];
@@ -46,11 +46,12 @@ export const schemaUsersQuery = (id: string) =>
       (await data(api.GET("/api/schemas/{id}/workflows", { params: { path: { id } } }))).workflows,
   });
 
-export const registerSchema = (body: SchemaDraft) => data(api.POST("/api/schemas", { params: own, body }));
+export const registerSchema = (body: SchemaDraft) =>
+  data(api.POST("/api/schemas", { params: csrfHeader, body }));
 
 export const deleteSchema = (id: string, etag: string) =>
   data(
     api.DELETE("/api/schemas/{id}", {
-      params: { path: { id }, header: { ...own.header, "If-Match": etag } },
+      params: { path: { id }, header: { ...csrfHeader.header, "If-Match": etag } },
     }),
   );

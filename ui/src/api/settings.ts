@@ -1,6 +1,6 @@
 import { queryOptions } from "@tanstack/react-query";
 import { isLosslessNumber, parse, stringify } from "lossless-json";
-import { api, data, own, type Schemas } from "./client";
+import { api, data, csrfHeader, type Schemas } from "./client";
 
 /** A setting. Numbers in its value keep full precision. */
 export interface Setting {
@@ -66,10 +66,10 @@ export const pendingDatabaseQuery = queryOptions({
 });
 
 export const testDatabase = (body: DatabaseDraft) =>
-  data(api.POST("/api/config/database/test", { params: own, body }));
+  data(api.POST("/api/config/database/test", { params: csrfHeader, body }));
 
 export const saveDatabase = (body: DatabaseDraft) =>
-  data(api.PUT("/api/config/database", { params: own, body }));
+  data(api.PUT("/api/config/database", { params: csrfHeader, body }));
 
 export const nodeQuery = queryOptions({
   queryKey: ["version"],
@@ -78,7 +78,7 @@ export const nodeQuery = queryOptions({
 
 const based = (name: string, etag: string) => ({
   path: { name },
-  header: { "If-Match": etag, ...own.header },
+  header: { "If-Match": etag, ...csrfHeader.header },
 });
 
 export const readSetting = async (name: string): Promise<Setting> => {

@@ -1,5 +1,5 @@
 import { queryOptions } from "@tanstack/react-query";
-import { api, data, own, type Schemas } from "./client";
+import { api, data, csrfHeader, type Schemas } from "./client";
 
 /**
  * Traces a message through a workflow version without side effects. `document` is the version as text, so
@@ -12,7 +12,7 @@ export const traceQuery = (workflow: string, version: number, document: string, 
     queryFn: () =>
       data(
         api.POST("/api/workflows/trace", {
-          params: own,
+          params: csrfHeader,
           body: `{"workflow": ${document}, "message": ${JSON.stringify(message)}}` as never,
           bodySerializer: (body: unknown) => body as string,
         }),

@@ -1,7 +1,7 @@
 import { keepPreviousData, queryOptions } from "@tanstack/react-query";
 import { parseExact, printExact, isObject, without, type JsonObject } from "../format/exact";
 import { withTheirTags } from "../format/tags";
-import { api, asWritten, data, own, versioned, type Schemas } from "./client";
+import { api, rawBody, data, csrfHeader, versioned, type Schemas } from "./client";
 import type { ListQuery } from "./lists";
 import { Problem } from "./problem";
 import { workflowsQuery } from "./queries";
@@ -26,7 +26,7 @@ const ADDED = [
 ];
 
 /** A loaded workflow: its view, its document, and the ETag that updates are based on. */
-export interface Held {
+export interface LoadedWorkflow {
   readonly view: Workflow;
   /** The document, with exact numbers. */
   readonly document: JsonObject;
@@ -39,17 +39,17 @@ export const workflowPageQuery = (query: ListQuery) =>
   queryOptions({ ...workflowsQuery(query), placeholderData: keepPreviousData, refetchInterval: 10_000 });
 
 /** Converts a response into an editable document. */
-export function held(text: string, etag: string): Held {
+export function parseWorkflow(text: string, etag: string): LoadedWorkflow {
   const exact = parseExact(text);
   const document = isObject(exact) ? without(exact, ADDED) : {};
   return { view: JSON.parse(text) as Workflow, document, text: printExact(document), etag };
 }
 
 /** Loads one workflow. */
-export async function readWorkflow(id: string): Promise<Held> {
+export async function readWorkflow(id: string): Promise<LoadedWorkflow> {
   const asked = api.GET("/api/workflows/{id}", { params: { path: { id } }, parseAs: "text" });
   const { document, etag } = await versioned<string>(asked);
-  return held(document, etag);
+  return parseWorkflow(document, etag);
 }
 
 export const workflowQuery = (id: string) =>
@@ -93,43 +93,50 @@ export const findingsQuery = (id: string, etag: string) =>
     queryFn: () => data(api.GET("/api/workflows/{id}/validate", { params: { path: { id } } })),
   });
 
-const matching = (etag: string) => ({ header: { ...own.header, "If-Match": etag } });
+const matching = (etag: string) => ({ header: { ...csrfHeader.header, "If-Match": etag } });
 
 export const startWorkflow = (id: string) =>
-  data(api.POST("/api/workflows/{id}/start", { params: { path: { id }, ...own } }));
+  data(api.POST("/api/workflows/{id}/start", { params: { path: { id }, ...csrfHeader } }));
 
 /** Stops a workflow, immediately or after draining its backlog. */
 export const stopWorkflow = (id: string, drain = false) => {
   const query = drain ? { drain } : {};
-  return data(api.POST("/api/workflows/{id}/stop", { params: { path: { id }, query, ...own } }));
+  return data(api.POST("/api/workflows/{id}/stop", { params: { path: { id }, query, ...csrfHeader } }));
 };
 
 /** Starts an incremental snapshot of the given tables, or of all tables if the list is empty. */
-export const copyAgain = (id: string, tables: string[]) =>
-  data(api.POST("/api/workflows/{id}/snapshot", { params: { path: { id }, ...own }, body: { tables } }));
+export const resnapshot = (id: string, tables: string[]) =>
+  data(
+    api.POST("/api/workflows/{id}/snapshot", { params: { path: { id }, ...csrfHeader }, body: { tables } }),
+  );
 
 /** Creates a stopped workflow from a document. */
-export async function createWorkflow(text: string, message: string): Promise<Held> {
+export async function createWorkflow(text: string, message: string): Promise<LoadedWorkflow> {
   const query = message === "" ? {} : { message };
   const asked = api.POST("/api/workflows", {
-    params: { query, ...own },
-    ...asWritten(text),
+    params: { query, ...csrfHeader },
+    ...rawBody(text),
     parseAs: "text",
   });
   const made = await versioned<string>(asked);
-  return held(made.document, made.etag);
+  return parseWorkflow(made.document, made.etag);
 }
 
 /** Updates a workflow. Fails with 412 if a newer version exists. */
-export async function saveWorkflow(id: string, text: string, etag: string, message: string): Promise<Held> {
+export async function saveWorkflow(
+  id: string,
+  text: string,
+  etag: string,
+  message: string,
+): Promise<LoadedWorkflow> {
   const query = message === "" ? {} : { message };
   const asked = api.PUT("/api/workflows/{id}", {
     params: { path: { id }, query, ...matching(etag) },
-    ...asWritten(text),
+    ...rawBody(text),
     parseAs: "text",
   });
   const saved = await versioned<string>(asked);
-  return held(saved.document, saved.etag);
+  return parseWorkflow(saved.document, saved.etag);
 }
 
 /**
@@ -142,7 +149,7 @@ export async function saveEdit(edit: {
   text: string;
   etag: string;
   message: string;
-}): Promise<Held> {
+}): Promise<LoadedWorkflow> {
   try {
     return await saveWorkflow(edit.id, edit.text, edit.etag, edit.message);
   } catch (error) {
@@ -170,10 +177,12 @@ export const deleteWorkflow = (id: string, etag: string, discard: boolean) =>
 
 /** Returns a bundle's validation errors and warnings. */
 export const validateBundle = (text: string) =>
-  data(api.POST("/api/workflows/validate", { params: own, ...asWritten(text) }));
+  data(api.POST("/api/workflows/validate", { params: csrfHeader, ...rawBody(text) }));
 
 export const importBundle = (text: string, replace: boolean) =>
-  data(api.POST("/api/workflows/import", { params: { query: { replace }, ...own }, ...asWritten(text) }));
+  data(
+    api.POST("/api/workflows/import", { params: { query: { replace }, ...csrfHeader }, ...rawBody(text) }),
+  );
 
 /** Exports a workflow with its sources and sinks as text, without secrets. */
 export const exportBundle = async (id: string): Promise<string> => {

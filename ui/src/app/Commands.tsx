@@ -6,11 +6,11 @@ import { IconSearch, IconUser } from "@tabler/icons-react";
 import { useQuery } from "@tanstack/react-query";
 import { useRouter } from "@tanstack/react-router";
 import { useState } from "react";
-import { foundQuery } from "../api/found";
+import { globalSearchQuery } from "../api/globalSearch";
 import { commandText } from "../text/dashboard";
 import { text } from "../text/en";
 import { PAGES } from "./pages";
-import { useMay } from "./session";
+import { useCan } from "./session";
 
 const [store, spotlight] = createSpotlight();
 
@@ -20,10 +20,10 @@ export const openCommands = spotlight.open;
 /** The command palette: searches pages, workflows, sources and sinks. */
 export function Commands() {
   const { history } = useRouter();
-  const may = useMay();
+  const may = useCan();
   const [typed, setTyped] = useState("");
   const [asked] = useDebouncedValue(typed.trim(), 150);
-  const { data: found } = useQuery(foundQuery(asked));
+  const { data: found } = useQuery(globalSearchQuery(asked));
   const groups: SpotlightActionGroupData[] = [
     {
       group: commandText.groups.pages,

@@ -23,16 +23,16 @@ import { span } from "../format/time";
 import { text } from "../text/en";
 import { Brand } from "./Brand";
 import { useNow, useZone } from "./clock";
-import { Keys } from "./Keys";
+import { GlobalShortcuts } from "./GlobalShortcuts";
 import { openStream, useLive } from "./live";
 import { PAGES } from "./pages";
-import { useLogOut, useMay, useMe } from "./session";
+import { useLogOut, useCan, useMe } from "./session";
 
 /** The layout around every page: navigation, user menu and connection status. */
 export function Shell() {
   const [open, menu] = useDisclosure(false);
   const path = useRouterState({ select: (state) => state.location.pathname });
-  const may = useMay();
+  const may = useCan();
   useEffect(openStream, []);
   // The editor needs the space, so the navigation collapses behind its button.
   const isDrawn = /^\/workflows\/[^/]+\/edit$/.test(path);
@@ -58,7 +58,7 @@ export function Shell() {
             <Brand />
           </Group>
           <Group gap="sm" wrap="nowrap">
-            <Keys />
+            <GlobalShortcuts />
             <Person />
           </Group>
         </Group>
@@ -79,7 +79,7 @@ export function Shell() {
         </ScrollArea>
       </AppShell.Navbar>
       <AppShell.Main id="content" tabIndex={-1}>
-        <Lost />
+        <DisconnectedBanner />
         <Outlet />
       </AppShell.Main>
     </AppShell>
@@ -87,7 +87,7 @@ export function Shell() {
 }
 
 /** Reports a lost connection within three seconds, and shows how stale the data is. */
-function Lost() {
+function DisconnectedBanner() {
   const lostAtMs = useLive((live) => live.lostAtMs);
   const now = useNow();
   const client = useQueryClient();

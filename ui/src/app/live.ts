@@ -1,19 +1,19 @@
 import { create } from "zustand";
 import type { Schemas } from "../api/client";
-import { pulse, type Pulse } from "./pulse";
+import { updateMetrics, type LiveMetrics } from "./liveMetrics";
 
 type Status = Schemas["WorkflowStatus"];
 
 interface Live {
   /** Keyed by workflow ID. */
-  readonly pulses: Readonly<Record<string, Pulse>>;
+  readonly metricsByWorkflow: Readonly<Record<string, LiveMetrics>>;
   /** When the stream disconnected; `undefined` while it is open. */
   readonly lostAtMs: number | undefined;
   /** When the data was last current. Set after the stream changes scope, until it delivers again. */
   readonly asOfMs: number | undefined;
 }
 
-const NOTHING: Live = { pulses: {}, lostAtMs: undefined, asOfMs: undefined };
+const NOTHING: Live = { metricsByWorkflow: {}, lostAtMs: undefined, asOfMs: undefined };
 
 /** Live status from the server, over one connection shared by all pages. */
 export const useLive = create<Live>(() => NOTHING);
@@ -41,15 +41,18 @@ export function openStream(): void {
   source.addEventListener("status", (event) => {
     const statuses = JSON.parse(event.data as string) as Status[];
     useLive.setState((live) => {
-      const pulses = { ...live.pulses };
-      for (const status of statuses) pulses[status.workflow] = pulse(pulses[status.workflow], status);
-      return { pulses, lostAtMs: undefined, asOfMs: undefined };
+      const metricsByWorkflow = { ...live.metricsByWorkflow };
+      for (const status of statuses)
+        metricsByWorkflow[status.workflow] = updateMetrics(metricsByWorkflow[status.workflow], status);
+      return { metricsByWorkflow, lostAtMs: undefined, asOfMs: undefined };
     });
   });
   source.addEventListener("gone", (event) => {
     const ids = JSON.parse(event.data as string) as string[];
     useLive.setState((live) => ({
-      pulses: Object.fromEntries(Object.entries(live.pulses).filter(([id]) => !ids.includes(id))),
+      metricsByWorkflow: Object.fromEntries(
+        Object.entries(live.metricsByWorkflow).filter(([id]) => !ids.includes(id)),
+      ),
     }));
   });
 }

@@ -12,12 +12,12 @@ import { clusterSearch } from "../pages/cluster/search";
 import { letterSearch } from "../pages/dead-letters/search";
 import { readEditorSearch } from "../pages/editor/search";
 import { logSearch } from "../pages/logs/search";
-import { readListSearch, readNarrowSearch } from "../forms/list-search";
-import { pastSearch } from "../history/range";
+import { readListSearch, readFilterSearch } from "../forms/list-search";
+import { historySearch } from "../history/range";
 import { readWorkflowSearch } from "../pages/workflow/search";
-import { Failure } from "../parts/Failure";
-import { Loading } from "../parts/Loaded";
-import { peopleSearch } from "../pages/people/search";
+import { ErrorAlert } from "../components/ErrorAlert";
+import { Loading } from "../components/Loaded";
+import { usersSearch } from "../pages/users/search";
 import { settingsSearch } from "../pages/settings/search";
 import { returnPath } from "./returnPath";
 import { meQuery, setupQuery } from "./session";
@@ -73,7 +73,7 @@ const inside = createRoute({
 const dashboard = createRoute({
   getParentRoute: () => inside,
   path: "/",
-  validateSearch: pastSearch,
+  validateSearch: historySearch,
   component: lazyRouteComponent(() => import("../pages/dashboard/DashboardPage"), "DashboardPage"),
 });
 
@@ -114,8 +114,8 @@ const audit = createRoute({
 const people = createRoute({
   getParentRoute: () => inside,
   path: "/people",
-  validateSearch: peopleSearch,
-  component: lazyRouteComponent(() => import("../pages/people/PeoplePage"), "PeoplePage"),
+  validateSearch: usersSearch,
+  component: lazyRouteComponent(() => import("../pages/users/UsersPage"), "UsersPage"),
 });
 
 const profile = createRoute({
@@ -137,7 +137,7 @@ const settings = createRoute({
 const workflows = createRoute({
   getParentRoute: () => inside,
   path: "/workflows",
-  validateSearch: (search) => readNarrowSearch("workflows", search),
+  validateSearch: (search) => readFilterSearch("workflows", search),
   component: lazyRouteComponent(() => import("../pages/workflows/WorkflowsPage"), "WorkflowsPage"),
 });
 
@@ -180,7 +180,7 @@ const connectionsRoute = <const Path extends "/sources" | "/sinks">(
   createRoute({
     getParentRoute: () => inside,
     path,
-    validateSearch: (search) => readNarrowSearch(path === "/sources" ? "sources" : "sinks", search),
+    validateSearch: (search) => readFilterSearch(path === "/sources" ? "sources" : "sinks", search),
     component: lazyRouteComponent(() => import("../pages/connections/sides"), name),
   });
 
@@ -206,7 +206,7 @@ const connectionRoute = <const Path extends "/sources/$id" | "/sinks/$id">(
   createRoute({
     getParentRoute: () => inside,
     path,
-    validateSearch: pastSearch,
+    validateSearch: historySearch,
     component: lazyRouteComponent(() => import("../pages/connections/sides"), name),
   });
 
@@ -258,19 +258,19 @@ const tree = root.addChildren([
 ]);
 
 /** Creates the router. */
-export function makeRouter(client: QueryClient) {
+export function createAppRouter(client: QueryClient) {
   return createRouter({
     routeTree: tree,
     context: { client },
     defaultPreload: "intent",
     defaultPendingComponent: Loading,
-    defaultErrorComponent: ({ error, reset }) => <Failure error={error} retry={reset} />,
+    defaultErrorComponent: ({ error, reset }) => <ErrorAlert error={error} retry={reset} />,
     scrollRestoration: true,
   });
 }
 
 declare module "@tanstack/react-router" {
   interface Register {
-    router: ReturnType<typeof makeRouter>;
+    router: ReturnType<typeof createAppRouter>;
   }
 }

@@ -1,5 +1,5 @@
 import { queryOptions, useQuery, useQueryClient } from "@tanstack/react-query";
-import { api, data, own, setCsrf, type Schemas } from "../api/client";
+import { api, data, csrfHeader, setCsrf, type Schemas } from "../api/client";
 import { asProblem } from "../api/problem";
 import { closeStream } from "./live";
 
@@ -38,7 +38,7 @@ export function useMe(): Me {
  * Checks whether the user can perform an operation. One server response drives buttons, menus, shortcuts and
  * routes.
  */
-export function useMay(): (operation: string) => boolean {
+export function useCan(): (operation: string) => boolean {
   const { data: me } = useQuery(meQuery);
   return (operation) => me?.capabilities.includes(operation) ?? false;
 }
@@ -47,7 +47,7 @@ export function useMay(): (operation: string) => boolean {
 export function useLogOut(): () => Promise<void> {
   const client = useQueryClient();
   return async () => {
-    await data(api.POST("/api/logout", { params: own }));
+    await data(api.POST("/api/logout", { params: csrfHeader }));
     closeStream();
     setCsrf("");
     client.clear();

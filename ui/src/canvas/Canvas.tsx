@@ -6,21 +6,21 @@ import { useUncontrolled } from "@mantine/hooks";
 import { ReactFlow, ReactFlowProvider, useConnection, useStore } from "@xyflow/react";
 import { useMemo, useRef, useState, type ReactNode, type Ref } from "react";
 import type { Graph } from "../editor/graph";
-import { NODE_HEIGHT, placed } from "../editor/layout";
+import { NODE_HEIGHT, withPositions } from "../editor/layout";
 import { canvasText as text } from "../text/canvas";
-import { CanvasContext, type Beside, type Editing } from "./context";
+import { CanvasContext, type CanvasOverlays, type EditHandlers } from "./context";
 import { Find } from "./Find";
-import { NOTHING, type Selection, type Tone } from "./flow";
+import { EMPTY_SELECTION, type Selection, type Highlight } from "./flow";
 import { NodeBox } from "./NodeBox";
-import { isLarge } from "./sight";
-import { READABLE, sizeOf, WHOLE } from "./sizes";
+import { isLarge } from "./culling";
+import { FIT_READABLE, zoomLevelOf, FIT_ALL } from "./sizes";
 import { Sketch } from "./Sketch";
-import { useActs } from "./useActs";
+import { usePointerHandlers } from "./usePointerHandlers";
 import { useChanges } from "./useChanges";
-import { useDrawn } from "./useDrawn";
-import { useKeys, type CanvasHandle } from "./useKeys";
-import { useSight } from "./useSight";
-import type { Picked } from "./walk";
+import { useFlowElements } from "./useFlowElements";
+import { useKeyboardNavigation, type CanvasHandle } from "./useKeyboardNavigation";
+import { useVisibleElements } from "./useVisibleElements";
+import type { GraphElement } from "./navigation";
 import { DrawnWire, Wire } from "./Wire";
 import { ZoomButtons } from "./ZoomButtons";
 
@@ -33,14 +33,14 @@ export interface CanvasProps {
   readonly selection?: Selection;
   readonly onSelect?: (next: Selection) => void;
   /** Called on click or Enter on a node or edge. */
-  readonly onOpen?: (what: Picked) => void;
+  readonly onOpen?: (what: GraphElement) => void;
   /** Overlays for nodes and edges. Keep the object stable: a new one re-renders everything. */
-  readonly beside?: Beside;
+  readonly beside?: CanvasOverlays;
   /** Highlights. A new function is re-evaluated for every element. */
-  readonly nodeTone?: (id: string) => Tone | undefined;
-  readonly edgeTone?: (id: string) => Tone | undefined;
+  readonly nodeTone?: (id: string) => Highlight | undefined;
+  readonly edgeTone?: (id: string) => Highlight | undefined;
   /** Editing callbacks. Without them the canvas is read-only. */
-  readonly edit?: Editing;
+  readonly edit?: EditHandlers;
   /** Extra buttons next to the zoom controls. */
   readonly buttons?: ReactNode;
   readonly handle?: Ref<CanvasHandle>;
@@ -50,7 +50,7 @@ export interface CanvasProps {
 
 const NODES = { box: NodeBox };
 const EDGES = { wire: Wire };
-const PLAIN: Beside = {};
+const PLAIN: CanvasOverlays = {};
 
 /** Extra node height for a line of metrics. */
 const FIGURES_HEIGHT = 20;
@@ -69,27 +69,27 @@ export function Canvas(props: CanvasProps) {
 
 function Picture(props: CanvasProps) {
   const { label = text.label, beside = PLAIN, nodeTone, edgeTone, edit, onOpen, buttons, handle } = props;
-  const graph = useMemo(() => placed(props.graph), [props.graph]);
+  const graph = useMemo(() => withPositions(props.graph), [props.graph]);
   const [selection, select] = useUncontrolled<Selection>({
     ...(props.selection ? { value: props.selection } : {}),
-    defaultValue: NOTHING,
+    defaultValue: EMPTY_SELECTION,
     ...(props.onSelect ? { onChange: props.onSelect } : {}),
   });
   const root = useRef<HTMLDivElement>(null);
   const scheme = useComputedColorScheme("light");
   const drawing = useConnection((connection) => connection.inProgress);
-  const size = useStore((store) => sizeOf(store.transform[2]));
+  const size = useStore((store) => zoomLevelOf(store.transform[2]));
   const { moving, onNodesChange, onEdgesChange } = useChanges(selection, select, edit?.onMove);
   const [isFinding, setFinding] = useState(false);
   const onFind = () => setFinding(true);
   const keys = { graph, root, selection, select, onOpen, onFind, handle };
-  const { entry, go, onKeyDown, onFocus } = useKeys(keys);
+  const { entry, go, onKeyDown, onFocus } = useKeyboardNavigation(keys);
   const height = NODE_HEIGHT + (beside.Figures ? FIGURES_HEIGHT : 0);
-  const { nodes, edges } = useDrawn({ graph, selection, moving, entry, height, nodeTone, edgeTone });
+  const { nodes, edges } = useFlowElements({ graph, selection, moving, entry, height, nodeTone, edgeTone });
   const panning = useStore((store) => store.paneDragging);
   // While an edge is being drawn, each node shows whether it is a valid target.
   const sketched = isLarge(nodes) && size === "dots" && !drawing && !edit?.pending;
-  const { shown, onPointer } = useSight({ nodes, edges }, sketched);
+  const { shown, onPointer } = useVisibleElements({ nodes, edges }, sketched);
   const drawnIn = useStore((store) => store.domNode);
   const shared = useMemo(
     // `EdgeLabelRenderer` does the same, but repeats the lookup for every edge on every move.
@@ -100,7 +100,7 @@ function Picture(props: CanvasProps) {
     }),
     [beside, edit, sketched, drawnIn],
   );
-  const acts = useActs(edit, onOpen);
+  const acts = usePointerHandlers(edit, onOpen);
   return (
     <CanvasContext value={shared}>
       <div
@@ -126,7 +126,7 @@ function Picture(props: CanvasProps) {
           colorMode={scheme}
           fitView
           // With a selection, zoom in enough to read it. Otherwise fit the whole graph.
-          fitViewOptions={selection.nodes.size + selection.edges.size > 0 ? READABLE : WHOLE}
+          fitViewOptions={selection.nodes.size + selection.edges.size > 0 ? FIT_READABLE : FIT_ALL}
           minZoom={0.04}
           maxZoom={1.5}
           nodesDraggable={edit !== undefined}

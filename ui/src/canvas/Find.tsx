@@ -3,7 +3,7 @@ import { IconSearch } from "@tabler/icons-react";
 import { useReactFlow } from "@xyflow/react";
 import { lazy, Suspense } from "react";
 import type { Graph } from "../editor/graph";
-import { NODE_HEIGHT, NODE_WIDTH, placeOf } from "../editor/layout";
+import { NODE_HEIGHT, NODE_WIDTH, positionOf } from "../editor/layout";
 import { canvasText as text } from "../text/canvas";
 
 const FindField = lazy(() => import("./FindField").then((module) => ({ default: module.FindField })));
@@ -26,7 +26,7 @@ export function Find({
   const flow = useReactFlow();
   const go = (id: string | null) => {
     const node = graph.nodes.find((each) => each.id === id);
-    const place = node && placeOf(node);
+    const place = node && positionOf(node);
     if (!place) return;
     onChange(false);
     const zoom = Math.max(NEAR, flow.getZoom());

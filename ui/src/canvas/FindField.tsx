@@ -2,7 +2,7 @@ import { Select } from "@mantine/core";
 import { useEffect, useRef } from "react";
 import type { Graph } from "../editor/graph";
 import { canvasText as text } from "../text/canvas";
-import { faceOf, whatOf } from "./faces";
+import { appearanceOf, appearanceLabel } from "./appearance";
 
 /** Maximum results listed. Typing more narrows them down. */
 const SHOWN = 50;
@@ -26,7 +26,7 @@ export function FindField({ graph, onChange }: { graph: Graph; onChange: (id: st
       comboboxProps={{ withinPortal: false }}
       data={graph.nodes.map((node) => ({
         value: node.id,
-        label: `${node.id} · ${whatOf(faceOf(node, undefined))}`,
+        label: `${node.id} · ${appearanceLabel(appearanceOf(node, undefined))}`,
       }))}
       onChange={onChange}
     />

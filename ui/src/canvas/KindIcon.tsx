@@ -1,5 +1,5 @@
 import { createElement } from "react";
-import { iconOf } from "./faces";
+import { iconOf } from "./appearance";
 
 /** The decorative icon for a step or connector type. */
 export function KindIcon({ type }: { type: string }) {

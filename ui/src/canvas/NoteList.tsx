@@ -1,5 +1,5 @@
 import { Paper, Stack, Title } from "@mantine/core";
-import { notesIn, paper } from "../editor/note";
+import { notesIn, noteStyle } from "../editor/note";
 import type { Json } from "../format/exact";
 
 /** A workflow's notes as a list, for views without a canvas. `notes` is the document's field. */
@@ -15,7 +15,7 @@ export function NoteList({ notes, title }: { notes: Json; title: string }) {
           p="sm"
           fz="sm"
           data-note={id}
-          style={{ ...paper(colour), whiteSpace: "pre-wrap", overflowWrap: "anywhere" }}
+          style={{ ...noteStyle(colour), whiteSpace: "pre-wrap", overflowWrap: "anywhere" }}
         >
           {text}
         </Paper>

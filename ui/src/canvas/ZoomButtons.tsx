@@ -3,7 +3,7 @@ import { IconFocusCentered, IconZoomIn, IconZoomOut } from "@tabler/icons-react"
 import { Panel, useReactFlow } from "@xyflow/react";
 import type { ReactNode } from "react";
 import { canvasText as text } from "../text/canvas";
-import { WHOLE } from "./sizes";
+import { FIT_ALL } from "./sizes";
 
 /** Zoom in, zoom out and fit view, plus any buttons that the page adds. */
 export function ZoomButtons({ children }: { children?: ReactNode }) {
@@ -11,7 +11,7 @@ export function ZoomButtons({ children }: { children?: ReactNode }) {
   const buttons = [
     { label: text.zoomIn, icon: IconZoomIn, act: () => flow.zoomIn() },
     { label: text.zoomOut, icon: IconZoomOut, act: () => flow.zoomOut() },
-    { label: text.fit, icon: IconFocusCentered, act: () => flow.fitView(WHOLE) },
+    { label: text.fit, icon: IconFocusCentered, act: () => flow.fitView(FIT_ALL) },
   ];
   return (
     <Panel position="bottom-left">

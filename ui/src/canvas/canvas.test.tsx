@@ -1,10 +1,10 @@
 import { expect, test } from "vitest";
 import type { Graph } from "../editor/graph";
-import { boxes, keptBoxes, NOTHING, wires } from "./flow";
+import { boxes, reuseBoxes, EMPTY_SELECTION, wires } from "./flow";
 import { outline } from "./outline";
-import { inSight } from "./sight";
-import { sizeOf } from "./sizes";
-import { leaving, walk } from "./walk";
+import { visibleElements } from "./culling";
+import { zoomLevelOf } from "./sizes";
+import { outgoingEdges, navigation } from "./navigation";
 
 const graph: Graph = {
   nodes: [
@@ -20,34 +20,38 @@ const graph: Graph = {
   ],
 };
 
-const drawn = { graph, ends: new Map(), selected: NOTHING.nodes, moving: new Map(), entry: "in" };
+const drawn = { graph, ends: new Map(), selected: EMPTY_SELECTION.nodes, moving: new Map(), entry: "in" };
 
 test("arrows follow the edges, and stay in the picture at its ends", () => {
-  expect(walk(graph, { node: "in" }, "ArrowRight")).toEqual({ node: "split" });
-  expect(walk(graph, { node: "split" }, "ArrowRight")).toEqual({ node: "high" });
-  expect(walk(graph, { node: "high" }, "ArrowDown")).toEqual({ node: "low" });
-  expect(walk(graph, { node: "low" }, "ArrowLeft")).toEqual({ node: "split" });
-  expect(walk(graph, { node: "in" }, "ArrowLeft")).toBeUndefined();
+  expect(navigation(graph, { node: "in" }, "ArrowRight")).toEqual({ node: "split" });
+  expect(navigation(graph, { node: "split" }, "ArrowRight")).toEqual({ node: "high" });
+  expect(navigation(graph, { node: "high" }, "ArrowDown")).toEqual({ node: "low" });
+  expect(navigation(graph, { node: "low" }, "ArrowLeft")).toEqual({ node: "split" });
+  expect(navigation(graph, { node: "in" }, "ArrowLeft")).toBeUndefined();
 });
 
 test("an edge is reached by keys too, and leads to its ends and to its neighbours", () => {
-  expect(leaving(graph, "split")).toEqual(["c", "b"]);
-  expect(walk(graph, { edge: "c" }, "ArrowDown")).toEqual({ edge: "b" });
-  expect(walk(graph, { edge: "b" }, "ArrowRight")).toEqual({ node: "low" });
+  expect(outgoingEdges(graph, "split")).toEqual(["c", "b"]);
+  expect(navigation(graph, { edge: "c" }, "ArrowDown")).toEqual({ edge: "b" });
+  expect(navigation(graph, { edge: "b" }, "ArrowRight")).toEqual({ node: "low" });
 });
 
 test("a change of one node draws that node anew and no other", () => {
   const before = boxes(drawn);
   const changed = { ...graph, nodes: graph.nodes.with(2, { id: "high", type: "sink", x: 600, y: 8 }) };
-  const after = keptBoxes(before, boxes({ ...drawn, graph: changed }));
+  const after = reuseBoxes(before, boxes({ ...drawn, graph: changed }));
   expect(after.map((node, at) => node === before[at])).toEqual([true, true, false, true]);
 });
 
 test("an edge leaves by its branch, and one that names none that there is by the first", () => {
   const odd = { ...graph, edges: [{ id: "a", source_id: "in", target_id: "split", label: "true" }] };
   const none = () => undefined;
-  expect(wires(graph, NOTHING.edges, none).map((edge) => edge.sourceHandle)).toEqual([null, "false", "true"]);
-  expect(wires(odd, NOTHING.edges, none)[0]?.sourceHandle).toBeNull();
+  expect(wires(graph, EMPTY_SELECTION.edges, none).map((edge) => edge.sourceHandle)).toEqual([
+    null,
+    "false",
+    "true",
+  ]);
+  expect(wires(odd, EMPTY_SELECTION.edges, none)[0]?.sourceHandle).toBeNull();
 });
 
 test("a node says what it leads to, to those who see no picture", () => {
@@ -56,7 +60,7 @@ test("a node says what it leads to, to those who see no picture", () => {
 
 test("from afar plain nodes and wires are one drawing each, without what stands out", () => {
   const nodes = boxes({ ...drawn, tone: (id) => (id === "low" ? "bad" : undefined) });
-  const edges = wires(graph, NOTHING.edges, (id) => (id === "b" ? "blocked" : undefined));
+  const edges = wires(graph, EMPTY_SELECTION.edges, (id) => (id === "b" ? "blocked" : undefined));
   const { shapes, wires: lines } = outline(nodes, edges);
   expect(shapes.match(/M\d+ \d+/g)).toEqual(["M0 100", "M300 100", "M600 0"]);
   // Edges run from the right border of one node to the left border of the next.
@@ -70,10 +74,10 @@ test("of a large graph the page has what is looked at, chosen or outermost, and 
   const long = { nodes: row, edges: links };
   const all = {
     nodes: boxes({ ...drawn, graph: long, selected: new Set(["n9"]), entry: "n7" }),
-    edges: wires(long, NOTHING.edges, undefined),
+    edges: wires(long, EMPTY_SELECTION.edges, undefined),
   };
-  const ids = (area?: Parameters<typeof inSight>[1]) => {
-    const { nodes, edges } = inSight(all, area);
+  const ids = (area?: Parameters<typeof visibleElements>[1]) => {
+    const { nodes, edges } = visibleElements(all, area);
     return [...nodes, ...edges].map(({ id }) => id).join(" ");
   };
   expect(ids()).toBe("n0 n7 n8 n9 n10 n11 e8 e9");
@@ -81,7 +85,7 @@ test("of a large graph the page has what is looked at, chosen or outermost, and 
 });
 
 test("text goes where there is no room for 9 px of it", () => {
-  expect([1, 0.8, 0.7, 0.5, 0.3, 0.1].map(sizeOf)).toEqual([
+  expect([1, 0.8, 0.7, 0.5, 0.3, 0.1].map(zoomLevelOf)).toEqual([
     "full",
     "full",
     "near",

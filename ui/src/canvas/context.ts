@@ -1,18 +1,18 @@
 import { createContext, type ComponentType } from "react";
 import type { Wire } from "../editor/graph";
-import type { Place } from "../editor/layout";
+import type { CanvasPosition } from "../editor/layout";
 
 /** The start of an edge. */
-export type Ending = Omit<Wire, "to">;
+export type EdgeStart = Omit<Wire, "to">;
 
 /** Where to add a node: after another node, or on an edge. */
-export type Spot = Ending | { readonly edge: string };
+export type InsertionPoint = EdgeStart | { readonly edge: string };
 
 /**
  * Overlays for nodes and edges. Each component is rendered once per element, receives only its ID and
  * subscribes to its own value, so an update re-renders one label instead of the canvas.
  */
-export interface Beside {
+export interface CanvasOverlays {
   /** In a node's top corner at every zoom level: a symbol or a few characters. */
   readonly Badge?: ComponentType<{ id: string }>;
   /** A line of metrics below the description. Makes nodes one line taller. */
@@ -25,30 +25,30 @@ export interface Beside {
  * Editing callbacks. Without them the canvas is read-only. Keep the object stable: a new one re-renders
  * everything.
  */
-export interface Editing {
+export interface EditHandlers {
   /** Why a connection is invalid. Shown while the edge is being drawn. */
   readonly refusal: (wire: Wire) => string | undefined;
   readonly onConnect: (wire: Wire) => void;
-  readonly onMove: (places: ReadonlyMap<string, Place>) => void;
+  readonly onMove: (places: ReadonlyMap<string, CanvasPosition>) => void;
   /** The user wants to add a node. `at` is the screen position to anchor the picker to. */
-  readonly onAdd: (spot: Spot, at: DOMRect) => void;
+  readonly onAdd: (spot: InsertionPoint, at: DOMRect) => void;
   /** An edge whose target is chosen by clicking instead of dragging. */
-  readonly pending?: Pending | undefined;
+  readonly pending?: PendingEdge | undefined;
 }
 
-export interface Pending extends Ending {
+export interface PendingEdge extends EdgeStart {
   /** Invalid targets and their reasons, by node ID. */
   readonly refused: ReadonlyMap<string, string>;
 }
 
-interface Shared {
-  readonly beside: Beside;
-  readonly edit: Editing | undefined;
+interface CanvasState {
+  readonly beside: CanvasOverlays;
+  readonly edit: EditHandlers | undefined;
   /** The container for edge labels; `undefined` before mount and when labels are too small to read. */
   readonly labels: Element | undefined;
 }
 
-export const CanvasContext = createContext<Shared>({
+export const CanvasContext = createContext<CanvasState>({
   beside: {},
   edit: undefined,
   labels: undefined,

@@ -1,22 +1,22 @@
 import { Position, type Edge, type Node, type NodeHandle } from "@xyflow/react";
 import { branches, branchOf, type Graph, type GraphEdge, type GraphNode } from "../editor/graph";
-import { NODE_HEIGHT, NODE_WIDTH, placeOf, type Place } from "../editor/layout";
+import { NODE_HEIGHT, NODE_WIDTH, positionOf, type CanvasPosition } from "../editor/layout";
 import { canvasText as text } from "../text/canvas";
-import { faceOf, type Face } from "./faces";
-import type { Ends } from "./useEnds";
+import { appearanceOf, type NodeAppearance } from "./appearance";
+import type { ConnectionsByNode } from "./useConnections";
 
 /** A highlight style. */
-export type Tone = "bad" | "blocked";
+export type Highlight = "bad" | "blocked";
 
 export type BoxNode = Node<
   {
     readonly node: GraphNode;
-    readonly face: Face;
+    readonly face: NodeAppearance;
     /** The node's outputs. */
     readonly ways: readonly (string | undefined)[];
     /** Outputs that are not connected. */
     readonly open: readonly (string | undefined)[];
-    tone: Tone | undefined;
+    tone: Highlight | undefined;
   },
   "box"
 >;
@@ -28,7 +28,7 @@ export interface Selection {
   readonly edges: ReadonlySet<string>;
 }
 
-export const NOTHING: Selection = { nodes: new Set(), edges: new Set() };
+export const EMPTY_SELECTION: Selection = { nodes: new Set(), edges: new Set() };
 
 /** Handle size in pixels. A handle is centered on the node's border. */
 const HANDLE = 10;
@@ -62,20 +62,20 @@ function handles(all: readonly (string | undefined)[], height: number): NodeHand
 }
 
 /** Input for building React Flow nodes. */
-export interface Drawn {
+export interface FlowInput {
   readonly graph: Graph;
-  readonly ends: Ends;
+  readonly ends: ConnectionsByNode;
   readonly selected: ReadonlySet<string>;
   /** Positions of the nodes being dragged. */
-  readonly moving: ReadonlyMap<string, Place>;
+  readonly moving: ReadonlyMap<string, CanvasPosition>;
   /** The only node in the tab order. */
   readonly entry: string | undefined;
   readonly height?: number;
-  readonly tone?: ((id: string) => Tone | undefined) | undefined;
+  readonly tone?: ((id: string) => Highlight | undefined) | undefined;
 }
 
 /** Builds React Flow nodes from a graph with positions. */
-export function boxes(drawn: Drawn): BoxNode[] {
+export function boxes(drawn: FlowInput): BoxNode[] {
   const { graph, ends, selected, moving, entry, height = NODE_HEIGHT, tone } = drawn;
   const next = new Map<string, GraphEdge[]>();
   for (const edge of graph.edges) {
@@ -85,14 +85,14 @@ export function boxes(drawn: Drawn): BoxNode[] {
   }
   return graph.nodes.map((node) => {
     const { id } = node;
-    const face = faceOf(node, ends.get(id));
+    const face = appearanceOf(node, ends.get(id));
     const leaving = next.get(id) ?? [];
     const taken = leaving.map(branchOf);
     const ways = branches(node, leaving);
     return {
       id,
       type: "box",
-      position: moving.get(id) ?? placeOf(node) ?? { x: 0, y: 0 },
+      position: moving.get(id) ?? positionOf(node) ?? { x: 0, y: 0 },
       data: { node, face, ways, open: ways.filter((each) => !taken.includes(each)), tone: tone?.(id) },
       selected: selected.has(id),
       width: NODE_WIDTH,
@@ -115,7 +115,7 @@ export function boxes(drawn: Drawn): BoxNode[] {
 export function wires(
   graph: Graph,
   selected: ReadonlySet<string>,
-  tone: ((id: string) => Tone | undefined) | undefined,
+  tone: ((id: string) => Highlight | undefined) | undefined,
 ): WireEdge[] {
   const nodes = new Map(graph.nodes.map((node) => [node.id, node]));
   return graph.edges.flatMap((edge) => {
@@ -179,7 +179,7 @@ function kept<T extends { readonly id: string }>(
   });
 }
 
-export const keptBoxes = (before: readonly BoxNode[], fresh: readonly BoxNode[]) =>
+export const reuseBoxes = (before: readonly BoxNode[], fresh: readonly BoxNode[]) =>
   kept(before, fresh, sameBox);
-export const keptWires = (before: readonly WireEdge[], fresh: readonly WireEdge[]) =>
+export const reuseWires = (before: readonly WireEdge[], fresh: readonly WireEdge[]) =>
   kept(before, fresh, sameWire);

@@ -9,15 +9,15 @@ const SIZES = [
   { below: 0.8, size: "near" },
 ] as const;
 
-export type Size = (typeof SIZES)[number]["size"] | "full";
+export type ZoomLevel = (typeof SIZES)[number]["size"] | "full";
 
 /** The level for a zoom factor. */
-export function sizeOf(zoom: number): Size {
+export function zoomLevelOf(zoom: number): ZoomLevel {
   return SIZES.find((each) => zoom < each.below)?.size ?? "full";
 }
 
 /** Fits the whole graph, without zooming in past 100%. */
-export const WHOLE = { padding: 0.12, maxZoom: 1 } as const;
+export const FIT_ALL = { padding: 0.12, maxZoom: 1 } as const;
 
 /** Fits the graph, but keeps names readable. */
-export const READABLE = { ...WHOLE, minZoom: 0.5 } as const;
+export const FIT_READABLE = { ...FIT_ALL, minZoom: 0.5 } as const;

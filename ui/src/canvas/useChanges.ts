@@ -1,10 +1,10 @@
 import { useCallbackRef } from "@mantine/hooks";
 import type { EdgeChange, NodeChange } from "@xyflow/react";
 import { useEffect, useRef, useState } from "react";
-import type { Place } from "../editor/layout";
+import type { CanvasPosition } from "../editor/layout";
 import type { BoxNode, Selection, WireEdge } from "./flow";
 
-const NONE: ReadonlyMap<string, Place> = new Map();
+const NONE: ReadonlyMap<string, CanvasPosition> = new Map();
 
 /** Applies additions and removals to a set of IDs. */
 function after(
@@ -24,7 +24,7 @@ function after(
 export function useChanges(
   selection: Selection,
   select: (next: Selection) => void,
-  onMove: ((places: ReadonlyMap<string, Place>) => void) | undefined,
+  onMove: ((places: ReadonlyMap<string, CanvasPosition>) => void) | undefined,
 ) {
   const [moving, setMoving] = useState(NONE);
   // One click updates nodes and then edges, with no render in between.
@@ -39,7 +39,7 @@ export function useChanges(
   return {
     moving,
     onNodesChange: useCallbackRef((changes: NodeChange<BoxNode>[]) => {
-      const moved = new Map<string, Place>();
+      const moved = new Map<string, CanvasPosition>();
       let ended = false;
       for (const change of changes) {
         if (change.type !== "position" || !change.position) continue;

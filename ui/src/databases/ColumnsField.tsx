@@ -5,14 +5,14 @@ import { createPortal } from "react-dom";
 import type { Side } from "../api/connections";
 import { FormContext, SchemaField, useInput, type FieldProps } from "../forms/Field";
 import { member, scalar, type Json, type JsonObject } from "../format/exact";
-import { Said } from "../parts/Said";
+import { ServerMessage } from "../components/ServerMessage";
 import { databaseText } from "../text/databases";
 import { entriesOf } from "./columns";
-import { FromMessage } from "./FromMessage";
-import { Lookup, type Sides } from "./Lookup";
-import { Matches } from "./Matches";
-import { propose } from "./match";
-import { ComingContext } from "./message";
+import { ColumnsFromMessage } from "./ColumnsFromMessage";
+import { ColumnLookup, type ColumnPair } from "./ColumnLookup";
+import { ColumnMatches } from "./ColumnMatches";
+import { suggestMatches } from "./match";
+import { IncomingMessageContext } from "./message";
 
 const text = databaseText.columns;
 
@@ -25,10 +25,10 @@ export function ColumnsField({
   const { readOnly } = useInput(props);
   const table = scalar(member(member(document, "config"), "table"));
   const isOne = table !== "" && !table.includes("{");
-  const coming = useContext(ComingContext);
-  const take = ({ source, target }: Sides) => {
+  const coming = useContext(IncomingMessageContext);
+  const take = ({ source, target }: ColumnPair) => {
     // A table that does not exist yet gets the source's column names.
-    const matches = propose(source, target.length > 0 ? target : source);
+    const matches = suggestMatches(source, target.length > 0 ? target : source);
     if (source.length > 0) props.onChange(entriesOf(matches, target) as unknown as Json);
   };
   return (
@@ -39,16 +39,16 @@ export function ColumnsField({
             {text.title}
           </Text>
           <Text size="xs" c="dimmed">
-            <Said>{text.hint}</Said>
+            <ServerMessage>{text.hint}</ServerMessage>
           </Text>
           {!isOne ? (
             <Text size="xs">
-              <Said>{text.needsTable}</Said>
+              <ServerMessage>{text.needsTable}</ServerMessage>
             </Text>
           ) : (
-            <Lookup side={side} document={document} table={table} go={text.go} onFound={take}>
-              {(sides) => <Matches sides={sides} value={props.value} onChange={props.onChange} />}
-            </Lookup>
+            <ColumnLookup side={side} document={document} table={table} go={text.go} onFound={take}>
+              {(sides) => <ColumnMatches sides={sides} value={props.value} onChange={props.onChange} />}
+            </ColumnLookup>
           )}
         </Stack>
       )}
@@ -56,7 +56,7 @@ export function ColumnsField({
         isOne &&
         !readOnly &&
         createPortal(
-          <FromMessage
+          <ColumnsFromMessage
             key={table}
             side={side}
             document={document}
@@ -67,13 +67,13 @@ export function ColumnsField({
           />,
           coming.place,
         )}
-      <ByHand {...props} />
+      <ManualColumns {...props} />
     </Stack>
   );
 }
 
 /** The full form for each column, collapsed because it can be long. */
-function ByHand(props: FieldProps) {
+function ManualColumns(props: FieldProps) {
   const { problems } = useContext(FormContext);
   const isWrong = problems.some((problem) => problem.pointer.startsWith(props.pointer));
   const [isOpen, { toggle }] = useDisclosure(false);

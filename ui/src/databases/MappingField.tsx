@@ -3,11 +3,11 @@ import { IconAlertTriangle } from "@tabler/icons-react";
 import type { Side } from "../api/connections";
 import { SchemaField, type FieldProps } from "../forms/Field";
 import { member, scalar, type JsonObject } from "../format/exact";
-import { Said } from "../parts/Said";
+import { ServerMessage } from "../components/ServerMessage";
 import { databaseText } from "../text/databases";
-import { Lookup, type Sides } from "./Lookup";
-import { typeOf } from "./Matches";
-import { bare, holds, unfilled } from "./match";
+import { ColumnLookup, type ColumnPair } from "./ColumnLookup";
+import { typeOf } from "./ColumnMatches";
+import { normalizeName, holds, unmappedColumns } from "./match";
 
 const text = databaseText.columns;
 
@@ -34,19 +34,19 @@ export function MappingField({
           <Text size="sm" fw={600}>
             {text.compare}
           </Text>
-          <Lookup side={side} document={document} table={table} go={text.compareGo}>
+          <ColumnLookup side={side} document={document} table={table} go={text.compareGo}>
             {(sides) => <Compared sides={sides} fresh={said("on_new_column") || "add"} />}
-          </Lookup>
+          </ColumnLookup>
         </Stack>
       )}
     </Stack>
   );
 }
 
-function Compared({ sides: { source, target }, fresh }: { sides: Sides; fresh: string }) {
+function Compared({ sides: { source, target }, fresh }: { sides: ColumnPair; fresh: string }) {
   if (target.length === 0) return <Text size="xs">{text.missing}</Text>;
   const names = new Set(source.map((column) => column.name));
-  const empty = unfilled(target, names);
+  const empty = unmappedColumns(target, names);
   return (
     <>
       <Table fz="sm" verticalSpacing={4} layout="fixed" aria-label={text.label}>
@@ -60,7 +60,7 @@ function Compared({ sides: { source, target }, fresh }: { sides: Sides; fresh: s
           {source.map((column) => {
             const found = target.find((each) => each.name === column.name);
             const alike = target.find(
-              (each) => !names.has(each.name) && bare(each.name) === bare(column.name),
+              (each) => !names.has(each.name) && normalizeName(each.name) === normalizeName(column.name),
             );
             const wrong = found && !holds(column, found) && text.misfit(typeOf(column), typeOf(found));
             return (
@@ -76,7 +76,7 @@ function Compared({ sides: { source, target }, fresh }: { sides: Sides; fresh: s
                   {(wrong || alike) && (
                     <Text size="xs" c="var(--mantine-color-yellow-light-color)">
                       <IconAlertTriangle size={12} aria-hidden />{" "}
-                      <Said>{wrong || text.alike(alike?.name ?? "", column.name)}</Said>
+                      <ServerMessage>{wrong || text.alike(alike?.name ?? "", column.name)}</ServerMessage>
                     </Text>
                   )}
                 </Table.Td>

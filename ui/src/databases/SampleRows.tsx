@@ -4,7 +4,7 @@ import type { Side } from "../api/connections";
 import { sampleOf, type Sample } from "../api/discovery";
 import { member, parseExact, type JsonObject } from "../format/exact";
 import { bytes } from "../format/numbers";
-import { Loaded } from "../parts/Loaded";
+import { Loaded } from "../components/Loaded";
 import { databaseText } from "../text/databases";
 import { cellOf, headsOf, type Cell } from "./cells";
 import "./databases.css";

@@ -5,11 +5,11 @@ import type { Side } from "../api/connections";
 import { SchemaField, useInput, type FieldProps } from "../forms/Field";
 import { scalar, type JsonObject } from "../format/exact";
 import { databaseText } from "../text/databases";
-import { Ask } from "./Ask";
-import { placeOf } from "./asked";
-import { Chosen } from "./chosen";
-import { ComingContext } from "./message";
-import { spelled } from "./names";
+import { ListTablesButton } from "./ListTablesButton";
+import { namingRulesOf } from "./discoveryConfig";
+import { TableSelection } from "./tableSelection";
+import { IncomingMessageContext } from "./message";
+import { formatTableName } from "./names";
 import { TableList } from "./TableList";
 import { useListing } from "./useListing";
 
@@ -20,10 +20,10 @@ export function TableField({ side, document, ...props }: FieldProps & { side: Si
   const { readOnly } = useInput(props);
   const [isOpen, { open, close }] = useDisclosure(false);
   const listing = useListing(side, document);
-  const place = placeOf(side, document);
-  const chosen = new Chosen([scalar(props.value)], place);
+  const place = namingRulesOf(side, document);
+  const chosen = new TableSelection([scalar(props.value)], place);
   const datasets = listing.query.data;
-  const { setPlace } = useContext(ComingContext) ?? {};
+  const { setPlace } = useContext(IncomingMessageContext) ?? {};
   return (
     <Stack gap="xs">
       <SchemaField {...props} />
@@ -43,14 +43,14 @@ export function TableField({ side, document, ...props }: FieldProps & { side: Si
       )}
       {isOpen && (
         <>
-          <Ask listing={listing} />
+          <ListTablesButton listing={listing} />
           {datasets !== undefined && datasets.length > 0 && (
             <TableList
               datasets={datasets}
               by={(row) => (row.table ? chosen.by(row.table) : undefined)}
               onToggle={({ table }) => {
                 if (!table) return;
-                props.onChange(spelled(table, place.quote));
+                props.onChange(formatTableName(table, place.quote));
                 // Close the list so that it does not push the next field out of view.
                 if (setPlace) close();
               }}

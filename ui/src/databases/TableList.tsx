@@ -4,8 +4,8 @@ import { useVirtualizer } from "@tanstack/react-virtual";
 import { useId, useMemo, useRef, useState, type KeyboardEvent, type ReactNode } from "react";
 import type { Dataset } from "../api/discovery";
 import { databaseText } from "../text/databases";
-import type { By } from "./chosen";
-import { foundRows, type Row } from "./rows";
+import type { SelectedBy } from "./tableSelection";
+import { matchingRows, type Row } from "./rows";
 import "./databases.css";
 
 const text = databaseText.list;
@@ -16,7 +16,7 @@ const ROW_PX = 32;
 interface Props {
   readonly datasets: readonly Dataset[];
   /** Whether and how a table or schema is selected. */
-  readonly by: (row: Row) => By | undefined;
+  readonly by: (row: Row) => SelectedBy | undefined;
   readonly onToggle: (row: Row) => void;
   /** Allows selecting multiple tables and whole schemas. */
   readonly several: boolean;
@@ -28,7 +28,7 @@ interface Props {
 /** A searchable list of tables grouped by schema. Virtualized, because there can be thousands. */
 export function TableList({ datasets, by, onToggle, several, readOnly = false, beside }: Props) {
   const [typed, setTyped] = useState("");
-  const rows = useMemo(() => foundRows(datasets, typed), [datasets, typed]);
+  const rows = useMemo(() => matchingRows(datasets, typed), [datasets, typed]);
   const found = useMemo(() => rows.flatMap((row) => (row.table ? [row.table] : [])), [rows]);
   const [wanted, setActive] = useState(0);
   const active = Math.min(wanted, rows.length - 1);
@@ -157,7 +157,7 @@ export function TableList({ datasets, by, onToggle, several, readOnly = false, b
 }
 
 /** A row: a table's name and size, or a schema's name and table count. */
-function Line({ row, how, several }: { row: Row; how: By | undefined; several: boolean }) {
+function Line({ row, how, several }: { row: Row; how: SelectedBy | undefined; several: boolean }) {
   if (!row.table) {
     return (
       <>

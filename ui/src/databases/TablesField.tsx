@@ -2,14 +2,14 @@ import { Button, Stack } from "@mantine/core";
 import { useMemo } from "react";
 import type { Side } from "../api/connections";
 import type { Dataset } from "../api/discovery";
-import { Grouped, useInput, type FieldProps } from "../forms/Field";
+import { FieldGroup, useInput, type FieldProps } from "../forms/Field";
 import { scalar, type JsonObject } from "../format/exact";
 import { databaseText } from "../text/databases";
-import { Ask } from "./Ask";
-import { placeOf } from "./asked";
-import { Chosen } from "./chosen";
-import { ByName } from "./ByName";
-import { ChosenTables } from "./ChosenTables";
+import { ListTablesButton } from "./ListTablesButton";
+import { namingRulesOf } from "./discoveryConfig";
+import { TableSelection } from "./tableSelection";
+import { AddByName } from "./AddByName";
+import { SelectedTables } from "./SelectedTables";
 import type { Row } from "./rows";
 import { TableList } from "./TableList";
 import { useListing } from "./useListing";
@@ -21,10 +21,10 @@ export function TablesField({ side, document, ...props }: FieldProps & { side: S
   const { readOnly } = useInput(props);
   const { value, onChange } = props;
   const listing = useListing(side, document);
-  const { quote, home } = placeOf(side, document);
+  const { quote, home } = namingRulesOf(side, document);
   const place = useMemo(() => ({ quote, home }), [quote, home]);
   const chosen = useMemo(
-    () => new Chosen(Array.isArray(value) ? value.map(scalar) : [], place),
+    () => new TableSelection(Array.isArray(value) ? value.map(scalar) : [], place),
     [value, place],
   );
   const set = (next: readonly string[]) => onChange(next.length === 0 ? undefined : [...next]);
@@ -39,14 +39,14 @@ export function TablesField({ side, document, ...props }: FieldProps & { side: S
   };
   const tickAll = (found: readonly Dataset[]) => {
     const fresh = found.filter((table) => chosen.by(table) === undefined);
-    const added = fresh.flatMap((table) => new Chosen([], place).toggled(table));
+    const added = fresh.flatMap((table) => new TableSelection([], place).toggled(table));
     set([...chosen.entries, ...added]);
   };
   const datasets = listing.query.data;
   return (
-    <Grouped {...props}>
+    <FieldGroup {...props}>
       <Stack gap="sm">
-        <ChosenTables
+        <SelectedTables
           pointer={props.pointer}
           chosen={chosen}
           place={place}
@@ -55,7 +55,7 @@ export function TablesField({ side, document, ...props }: FieldProps & { side: S
           readOnly={readOnly}
           onChange={set}
         />
-        {!readOnly && <Ask listing={listing} />}
+        {!readOnly && <ListTablesButton listing={listing} />}
         {datasets !== undefined && datasets.length > 0 && (
           <TableList
             datasets={datasets}
@@ -73,8 +73,8 @@ export function TablesField({ side, document, ...props }: FieldProps & { side: S
             }
           />
         )}
-        {!readOnly && <ByName onAdd={(name) => set([...chosen.entries, name])} />}
+        {!readOnly && <AddByName onAdd={(name) => set([...chosen.entries, name])} />}
       </Stack>
-    </Grouped>
+    </FieldGroup>
   );
 }

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { entriesOf, moved, targetOf } from "./columns";
-import { propose } from "./match";
+import { entriesOf, remapColumn, targetOf } from "./columns";
+import { suggestMatches } from "./match";
 
 const SOURCE = [
   { name: "id", kind: "integer", key: true, native: "bigint" },
@@ -13,7 +13,7 @@ const TARGET = [
 ];
 
 test("a proposal becomes what the sink is told, and each part of it can be changed", () => {
-  const entries = entriesOf(propose(SOURCE, TARGET), TARGET);
+  const entries = entriesOf(suggestMatches(SOURCE, TARGET), TARGET);
   expect(entries).toEqual([
     { source_field: "id", target_column: "id", is_primary_key: true },
     { source_field: "customerId", target_column: "customer_id" },
@@ -21,15 +21,15 @@ test("a proposal becomes what the sink is told, and each part of it can be chang
   const own = { source_field: "$operation", target_column: "what" };
   const all = [...entries, own] as never[];
   const [, customer, note] = SOURCE;
-  const without = moved(all, customer as never, undefined, TARGET);
+  const without = remapColumn(all, customer as never, undefined, TARGET);
   expect(without).toEqual([entries[0], own]);
-  const back = moved(without, note as never, "customer_id", TARGET);
+  const back = remapColumn(without, note as never, "customer_id", TARGET);
   expect([targetOf(back, "note"), targetOf(back, "customerId")]).toEqual(["customer_id", undefined]);
   expect(back).toContainEqual(own);
 });
 
 test("a table that is made takes types and key of the source", () => {
-  expect(entriesOf(propose(SOURCE, SOURCE), []).slice(0, 2)).toEqual([
+  expect(entriesOf(suggestMatches(SOURCE, SOURCE), []).slice(0, 2)).toEqual([
     { source_field: "id", target_column: "id", is_primary_key: true, data_type: "bigint" },
     { source_field: "customerId", target_column: "customerId", data_type: "integer" },
   ]);

@@ -3,7 +3,7 @@ import { member, scalar, type Json } from "../format/exact";
 import type { Match } from "./match";
 
 /** A column entry in a sink's configuration. */
-export interface Entry {
+export interface ColumnEntry {
   readonly source_field: string;
   readonly target_column: string;
   readonly is_primary_key?: true;
@@ -14,7 +14,7 @@ export interface Entry {
  * Builds the entry for a match. The primary key comes from the target, or else the source. A new column gets
  * the source's type.
  */
-function entryOf(source: Column, to: string, target: readonly Column[]): Entry {
+function entryOf(source: Column, to: string, target: readonly Column[]): ColumnEntry {
   const there = target.find((column) => column.name === to);
   const isKey = (there ?? source).key === true;
   return {
@@ -26,7 +26,7 @@ function entryOf(source: Column, to: string, target: readonly Column[]): Entry {
 }
 
 /** Builds the configuration entries for the matches. */
-export const entriesOf = (matches: readonly Match[], target: readonly Column[]): Entry[] =>
+export const entriesOf = (matches: readonly Match[], target: readonly Column[]): ColumnEntry[] =>
   matches.flatMap((match) =>
     match.target === undefined ? [] : [entryOf(match.source, match.target, target)],
   );
@@ -40,7 +40,7 @@ export function targetOf(entries: readonly Json[], column: string): string | und
 }
 
 /** Returns the entries with one column remapped or skipped. The others are unchanged. */
-export function moved(
+export function remapColumn(
   entries: readonly Json[],
   source: Column,
   to: string | undefined,

@@ -1,12 +1,12 @@
 import { expect, test } from "vitest";
-import { fits, propose, unfilled } from "./match";
+import { fits, suggestMatches, unmappedColumns } from "./match";
 
 const column = (name: string, kind = "text", more = {}) => ({ name, kind, ...more });
 
 test("equal names are proposed, then the same name in another spelling", () => {
   const source = ["id", "customerId", "Order-Date", "note", "tag", "ID"].map((name) => column(name));
   const target = ["customer_id", "id", "order_date", "extra", "TAG", "t_a_g"].map((name) => column(name));
-  const found = propose(source, target).map((match) => [match.source.name, match.target]);
+  const found = suggestMatches(source, target).map((match) => [match.source.name, match.target]);
   expect(found).toEqual([
     ["id", "id"],
     ["customerId", "customer_id"],
@@ -45,5 +45,5 @@ test("what must be there and is filled by nothing is told", () => {
     column("a", "text", { nullable: true }),
     column("b", "text"),
   ];
-  expect(unfilled(target, new Set(["id"]))).toEqual(["b"]);
+  expect(unmappedColumns(target, new Set(["id"]))).toEqual(["b"]);
 });

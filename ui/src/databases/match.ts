@@ -7,7 +7,7 @@ export interface Match {
 }
 
 /** Normalizes a name, so that `customerId`, `customer_id` and `Customer-ID` are equal. */
-export const bare = (name: string) =>
+export const normalizeName = (name: string) =>
   name
     .normalize("NFKC")
     .toLowerCase()
@@ -17,13 +17,13 @@ export const bare = (name: string) =>
  * Suggests a target for each column: by exact name first, then by normalized name. No target is used twice,
  * and ambiguous matches are skipped.
  */
-export function propose(source: readonly Column[], target: readonly Column[]): Match[] {
+export function suggestMatches(source: readonly Column[], target: readonly Column[]): Match[] {
   const free = new Set(target.map((column) => column.name));
   const found = new Map<string, string>();
   for (const { name } of source) if (free.delete(name)) found.set(name, name);
   for (const { name } of source) {
     if (found.has(name)) continue;
-    const alike = [...free].filter((each) => bare(each) === bare(name));
+    const alike = [...free].filter((each) => normalizeName(each) === normalizeName(name));
     const [only] = alike;
     if (only === undefined || alike.length > 1) continue;
     free.delete(only);
@@ -58,7 +58,7 @@ export function holds(source: Column, target: Column): boolean {
 export const fits = (source: Column, target: Column) => source.kind !== "bytes" && holds(source, target);
 
 /** Required columns that are not mapped. Includes columns with defaults, which discovery does not report. */
-export function unfilled(target: readonly Column[], filled: ReadonlySet<string>): string[] {
+export function unmappedColumns(target: readonly Column[], filled: ReadonlySet<string>): string[] {
   const isRequired = (column: Column) => column.key === true || column.nullable !== true;
   return target.filter((column) => isRequired(column) && !filled.has(column.name)).map(({ name }) => name);
 }

@@ -2,7 +2,7 @@ import { createContext } from "react";
 import type { Column } from "../api/discovery";
 
 /** The sample message that reaches a sink, for column mapping. */
-export interface Coming {
+export interface IncomingMessage {
   /** JSON values by path. */
   readonly fields: ReadonlyMap<string, string>;
   /** The element below the table picker, once mounted, where the column mapping is rendered. */
@@ -10,7 +10,7 @@ export interface Coming {
   readonly setPlace: (place: HTMLElement | null) => void;
 }
 
-export const ComingContext = createContext<Coming | undefined>(undefined);
+export const IncomingMessageContext = createContext<IncomingMessage | undefined>(undefined);
 
 /** String formats that have their own database types. */
 const TEXTS = [

@@ -2,7 +2,7 @@
 export type Quote = '"' | "`";
 
 /** A table name from a configuration. Without a table, it means the whole schema. */
-export interface Name {
+export interface TableName {
   readonly schema: string | undefined;
   readonly table: string | undefined;
 }
@@ -11,17 +11,18 @@ export interface Name {
 const PLAIN = /^[^\s.,;("`{}*]+$/;
 
 /** Formats a table name for a configuration. */
-export function spelled({ schema, name }: { schema: string; name: string }, quote: Quote): string {
+export function formatTableName({ schema, name }: { schema: string; name: string }, quote: Quote): string {
   const part = (text: string) =>
     PLAIN.test(text) ? text : `${quote}${text.replaceAll(quote, quote + quote)}${quote}`;
   return schema === "" ? part(name) : `${part(schema)}.${part(name)}`;
 }
 
 /** All tables of a schema. */
-export const allOf = (schema: string, quote: Quote) => `${spelled({ schema: "", name: schema }, quote)}.*`;
+export const allOf = (schema: string, quote: Quote) =>
+  `${formatTableName({ schema: "", name: schema }, quote)}.*`;
 
 /** Parses `table`, `schema.table` or `schema.*`. Returns `undefined` if it is invalid. */
-export function readName(text: string, quote: Quote): Name | undefined {
+export function readName(text: string, quote: Quote): TableName | undefined {
   const part = quote === '"' ? /"((?:[^"]|"")+)"|([^."]+)/y : /`((?:[^`]|``)+)`|([^.`]+)/y;
   const parts: { readonly name: string; readonly isAll: boolean }[] = [];
   for (let at = 0; at <= text.length; at = part.lastIndex + 1) {
@@ -43,7 +44,7 @@ export function readName(text: string, quote: Quote): Name | undefined {
 }
 
 /** The table name to use in a sample request. */
-export const calledOf = ({ schema, table = "" }: Name, home: string | undefined) =>
+export const datasetNameOf = ({ schema, table = "" }: TableName, home: string | undefined) =>
   [schema ?? home, table].filter((part) => part !== undefined).join(".");
 
 /** The database, schema and table that a message comes from. */
@@ -54,7 +55,7 @@ export interface Origin {
 }
 
 /** Resolves the placeholders in a target table name. */
-export function filled({ schema, table }: Name, from: Origin): Name {
+export function resolveTableName({ schema, table }: TableName, from: Origin): TableName {
   const fill = (part: string | undefined) =>
     part
       ?.replaceAll("{database}", from.database)

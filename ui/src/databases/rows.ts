@@ -10,7 +10,7 @@ export interface Row {
 }
 
 /** Tables that match every search word, grouped by schema if there are schemas. */
-export function foundRows(datasets: readonly Dataset[], search: string): Row[] {
+export function matchingRows(datasets: readonly Dataset[], search: string): Row[] {
   const words = search.toLowerCase().split(/\s+/).filter(Boolean);
   const schemas = new Map<string, Dataset[]>();
   const sizes = new Map<string, number>();

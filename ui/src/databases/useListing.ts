@@ -3,11 +3,11 @@ import { useState } from "react";
 import type { Side } from "../api/connections";
 import { listDatasets } from "../api/discovery";
 import { parseExact, printExact, type JsonObject } from "../format/exact";
-import { askedOf, isFilled } from "./asked";
+import { discoveryConfigOf, hasAddress } from "./discoveryConfig";
 
 /** Lists a connection's tables on request only, so that an incomplete form never contacts a server. */
 export function useListing(side: Side, document: JsonObject) {
-  const now = printExact(askedOf(side, document));
+  const now = printExact(discoveryConfigOf(side, document));
   const [asked, setAsked] = useState<string>();
   const query = useQuery({
     queryKey: ["discovery", side, asked],
@@ -20,7 +20,7 @@ export function useListing(side: Side, document: JsonObject) {
     query,
     /** The configuration that the list was loaded with. */
     asked,
-    isFilled: isFilled(document),
+    isFilled: hasAddress(document),
     /** The configuration has changed since then. */
     isStale: asked !== undefined && asked !== now,
     ask: () => {

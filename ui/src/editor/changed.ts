@@ -1,7 +1,7 @@
 import { isObject, printExact, scalar, type JsonObject } from "../format/exact";
 import { changedText as text } from "../text/editor";
 import { graphOf, type Graph, type GraphNode } from "./graph";
-import { placeOf } from "./layout";
+import { positionOf } from "./layout";
 
 const SEEN_ONLY = ["x", "y"];
 
@@ -31,7 +31,7 @@ const notesOf = ({ notes }: JsonObject) => (Array.isArray(notes) ? notes.filter(
 /** Counts the nodes whose position changed. */
 function moved(before: Graph, after: Graph): number {
   const place = (node: GraphNode) => {
-    const { x, y } = placeOf(node) ?? {};
+    const { x, y } = positionOf(node) ?? {};
     return `${x ?? "–"}/${y ?? "–"}`;
   };
   const places = new Map(before.nodes.map((node) => [node.id, place(node)]));

@@ -1,24 +1,27 @@
 import { expect, test } from "vitest";
-import { compared } from "./compare";
+import { comparePayloads } from "./compare";
 
 test("changed, new and lost fields are told apart, digit by digit (D7, D13)", () => {
   const before = '{"id": 9007199254740993, "a": {"b": 1, "c": [2]}, "gone": null}';
   const after = '{"id": 9007199254740992, "a": {"b": 1, "c": [2]}, "new": "x"}';
-  expect(compared(before, after)?.map(({ path, kind }) => `${path} ${kind}`)).toEqual([
+  expect(comparePayloads(before, after)?.map(({ path, kind }) => `${path} ${kind}`)).toEqual([
     "id changed",
     "a.b same",
     "a.c.0 same",
     "gone lost",
     "new added",
   ]);
-  expect(compared(before, after)?.[0]).toMatchObject({ was: "9007199254740993", is: "9007199254740992" });
+  expect(comparePayloads(before, after)?.[0]).toMatchObject({
+    was: "9007199254740993",
+    is: "9007199254740992",
+  });
 });
 
 test("two fields that dots call alike are told apart", () => {
-  const fields = compared('{"a": {"b": 1}, "a.b": 2}', '{"a": {"b": 1}}');
+  const fields = comparePayloads('{"a": {"b": 1}, "a.b": 2}', '{"a": {"b": 1}}');
   expect(fields?.map(({ path, kind }) => `${path} ${kind}`)).toEqual(["a.b same", "/a.b lost"]);
 });
 
 test("a payload that is no JSON has no fields", () => {
-  expect(compared("a,b", "a,b")).toBeUndefined();
+  expect(comparePayloads("a,b", "a,b")).toBeUndefined();
 });

@@ -3,7 +3,7 @@ import { pathOf, pointerOf } from "../format/path";
 import { stringify } from "lossless-json";
 
 /** A message field before and after a step. */
-export interface Compared {
+export interface FieldComparison {
   /** The path, as used in conditions and mappings. */
   readonly path: string;
   readonly kind: "same" | "changed" | "added" | "lost";
@@ -39,7 +39,7 @@ export function fieldsOf(payload: string): ReadonlyMap<string, string> | undefin
 }
 
 /** Compares two payloads by field, in the order of the first; `undefined` if either is not JSON. */
-export function compared(before: string, after: string): Compared[] | undefined {
+export function comparePayloads(before: string, after: string): FieldComparison[] | undefined {
   const [was, is] = [fieldsOf(before), fieldsOf(after)];
   if (!was || !is) return undefined;
   return [...new Set([...was.keys(), ...is.keys()])].map((path) => {

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { withMember } from "../forms/schema";
 import type { JsonObject } from "../format/exact";
-import { draftOf, onGraph, pictureOf } from "./draft";
+import { draftOf, onGraph, positionedGraphOf } from "./draft";
 import { add, graphOf } from "./graph";
 import { move } from "./layout";
 
@@ -38,7 +38,7 @@ test("looking at a graph changes nothing; its first change gives every node a pl
 test("a step back finds the nodes of before, also where only the picture gives them a place", () => {
   const nodes = ["a", "b", "c"].map((id) => ({ id, type: "filter" }));
   const draft = draftOf({ id: "w", nodes, edges: [{ source_id: "a", target_id: "b" }] });
-  const seen = () => pictureOf(draft.getState().document);
+  const seen = () => positionedGraphOf(draft.getState().document);
   const before = seen();
   draft.getState().edit(onGraph((graph) => move(graph, new Map([["b", { x: 9, y: 9 }]]))));
   expect(seen().nodes.map((node, at) => node === before.nodes[at])).toEqual([true, false, true]);

@@ -2,7 +2,7 @@ import { temporal } from "zundo";
 import { createStore } from "zustand";
 import type { JsonObject } from "../format/exact";
 import { graphOf, type Graph } from "./graph";
-import { placed } from "./layout";
+import { withPositions } from "./layout";
 
 /** The editable state of a workflow. */
 export interface Draft {
@@ -24,15 +24,15 @@ const pictures = new WeakMap<JsonObject, Graph>();
  * A document's graph with every node positioned. Cached per document, so that undo skips layout and
  * re-renders only what changed.
  */
-export function pictureOf(document: JsonObject): Graph {
-  const graph = pictures.get(document) ?? placed(graphOf(document));
+export function positionedGraphOf(document: JsonObject): Graph {
+  const graph = pictures.get(document) ?? withPositions(graphOf(document));
   pictures.set(document, graph);
   return graph;
 }
 
 /** Turns a graph edit into a document edit. Every node has a position before and after. */
 export const onGraph = (change: (graph: Graph) => Graph) => (document: JsonObject) =>
-  withGraph(document, placed(change(pictureOf(document))));
+  withGraph(document, withPositions(change(positionedGraphOf(document))));
 
 /** Creates a draft store with undo history. */
 export function draftOf(document: JsonObject) {

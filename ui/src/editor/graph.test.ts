@@ -6,12 +6,12 @@ import {
   connect,
   graphOf,
   insert,
-  part,
+  subgraph,
   paste,
-  refusal,
+  connectionError,
   remove,
   rename,
-  strays,
+  invalidEntries,
   type Graph,
 } from "./graph";
 
@@ -52,7 +52,7 @@ describe("the document", () => {
 
   test("what has no place in a picture is named, and not silently lost", () => {
     const odd = read('{"nodes": [{"id": "a", "type": "filter"}, {"id": "b"}], "edges": [{"id": "e"}]}');
-    expect(strays(odd)).toEqual(["/nodes/1", "/edges/0"]);
+    expect(invalidEntries(odd)).toEqual(["/nodes/1", "/edges/0"]);
   });
 
   test("members that the editor does not know are kept, and numbers keep their digits (D13)", () => {
@@ -64,17 +64,17 @@ describe("the document", () => {
 
 describe("wires", () => {
   test("a wrong wire is refused with its reason (B2)", () => {
-    expect(refusal(graph, { from: "out", to: "split" })).toContain("a sink cannot have outputs");
-    expect(refusal(graph, { from: "split", to: "in" })).toContain("a source cannot have inputs");
-    expect(refusal(graph, { from: "in", to: "in" })).toContain("itself");
-    expect(refusal(graph, { from: "in", to: "split" })).toContain("already connected");
-    expect(refusal(graph, { from: "in", to: "nothing" })).toContain("step not found");
-    expect(refusal(graph, { from: "split", to: "out", branch: "false" })).toBeUndefined();
+    expect(connectionError(graph, { from: "out", to: "split" })).toContain("a sink cannot have outputs");
+    expect(connectionError(graph, { from: "split", to: "in" })).toContain("a source cannot have inputs");
+    expect(connectionError(graph, { from: "in", to: "in" })).toContain("itself");
+    expect(connectionError(graph, { from: "in", to: "split" })).toContain("already connected");
+    expect(connectionError(graph, { from: "in", to: "nothing" })).toContain("step not found");
+    expect(connectionError(graph, { from: "split", to: "out", branch: "false" })).toBeUndefined();
   });
 
   test("a circle is refused over any number of edges", () => {
     const longer = add(graph, { type: "filter" }, { from: "split", branch: "false" });
-    expect(refusal(longer.graph, { from: longer.id, to: "split" })).toContain("cycle");
+    expect(connectionError(longer.graph, { from: longer.id, to: "split" })).toContain("cycle");
   });
 });
 
@@ -108,7 +108,7 @@ describe("changes", () => {
   });
 
   test("what is pasted has ids of its own, and the edges between", () => {
-    const { graph: pasted, ids } = paste(graph, part(graph, new Set(["split", "out"])));
+    const { graph: pasted, ids } = paste(graph, subgraph(graph, new Set(["split", "out"])));
     expect([...ids]).toEqual(["split-2", "out-2"]);
     expect(ends(pasted).at(-1)).toEqual(["split-2", "true", "out-2"]);
   });

@@ -50,7 +50,7 @@ export function graphOf(document: JsonObject): Graph {
 }
 
 /** Entries that are not valid nodes or edges and cannot be rendered. */
-export function strays(document: JsonObject): string[] {
+export function invalidEntries(document: JsonObject): string[] {
   const below = (name: "nodes" | "edges", fits: (value: Json) => boolean) =>
     list(document[name]).flatMap((value, at) => (fits(value) ? [] : [`/${name}/${at}`]));
   return [...below("nodes", isNode), ...below("edges", (value) => isEdge(named(value)))];
@@ -60,7 +60,7 @@ export function strays(document: JsonObject): string[] {
 const FAILED = "error";
 
 /** Optional outputs, which messages take only if they are connected. */
-const RARE: Readonly<Record<string, readonly string[]>> = {
+const OPTIONAL_OUTPUTS: Readonly<Record<string, readonly string[]>> = {
   aggregate: ["late"],
   approve: [],
   collect: ["incomplete"],
@@ -74,10 +74,10 @@ const RARE: Readonly<Record<string, readonly string[]>> = {
 };
 
 /** The labels of a node's optional outputs. */
-export const rareWays = ({ type }: GraphNode): readonly string[] => RARE[type] ?? [FAILED];
+export const optionalOutputs = ({ type }: GraphNode): readonly string[] => OPTIONAL_OUTPUTS[type] ?? [FAILED];
 
 /** Stateful operators. The engine treats each as a sink with the node's ID. */
-const REMEMBERING: ReadonlySet<string> = new Set([
+const STATEFUL_TYPES: ReadonlySet<string> = new Set([
   "aggregate",
   "collect",
   "count",
@@ -87,12 +87,12 @@ const REMEMBERING: ReadonlySet<string> = new Set([
 ]);
 
 /** Whether a node type is a stateful operator. */
-export const remembers = (type: string): boolean => REMEMBERING.has(type);
+export const isStateful = (type: string): boolean => STATEFUL_TYPES.has(type);
 
 /** The ID under which a node appears among the sinks of a status. */
 export function sinkIdOf({ id, type, ref_id }: GraphNode): string | undefined {
   if (type === "sink") return ref_id;
-  return REMEMBERING.has(type) ? id : undefined;
+  return STATEFUL_TYPES.has(type) ? id : undefined;
 }
 
 /** The user-defined output labels of a switch or router. */
@@ -110,7 +110,7 @@ export function branches(
   leaving: readonly GraphEdge[] = [],
 ): readonly (string | undefined)[] {
   const taken = leaving.map(branchOf);
-  const rare = rareWays(node).filter((way) => taken.includes(way));
+  const rare = optionalOutputs(node).filter((way) => taken.includes(way));
   switch (node.type) {
     case "sink":
       return [];
@@ -148,7 +148,7 @@ export interface Wire {
 }
 
 /** Why an edge is invalid, or `undefined` if it is valid. */
-export function refusal(graph: Graph, { from, to, branch }: Wire): string | undefined {
+export function connectionError(graph: Graph, { from, to, branch }: Wire): string | undefined {
   const source = graph.nodes.find((node) => node.id === from);
   const target = graph.nodes.find((node) => node.id === to);
   if (!source || !target) return canvasText.refused.noNode;
@@ -159,22 +159,22 @@ export function refusal(graph: Graph, { from, to, branch }: Wire): string | unde
     (edge) => edge.source_id === from && edge.target_id === to && branchOf(edge) === branch,
   );
   if (has) return canvasText.refused.twice;
-  if (behind(graph, to).has(from)) return canvasText.refused.circle;
+  if (downstreamOf(graph, to).has(from)) return canvasText.refused.circle;
   return undefined;
 }
 
 /** The invalid targets for an edge from a node, with reasons, by ID. */
-export function refusals(graph: Graph, wire: Omit<Wire, "to">): ReadonlyMap<string, string> {
+export function connectionErrors(graph: Graph, wire: Omit<Wire, "to">): ReadonlyMap<string, string> {
   return new Map(
     graph.nodes.flatMap(({ id }) => {
-      const reason = id === wire.from ? undefined : refusal(graph, { ...wire, to: id });
+      const reason = id === wire.from ? undefined : connectionError(graph, { ...wire, to: id });
       return reason === undefined ? [] : [[id, reason] as const];
     }),
   );
 }
 
 /** All nodes downstream of a node. */
-export function behind(graph: Graph, id: string): ReadonlySet<string> {
+export function downstreamOf(graph: Graph, id: string): ReadonlySet<string> {
   const next = new Map<string, string[]>();
   for (const edge of graph.edges) {
     const known = next.get(edge.source_id);
@@ -299,7 +299,7 @@ export function rename(graph: Graph, id: string, to: string): Graph {
 }
 
 /** The subgraph to copy: the given nodes and the edges between them. */
-export function part(graph: Graph, ids: ReadonlySet<string>): Graph {
+export function subgraph(graph: Graph, ids: ReadonlySet<string>): Graph {
   return {
     nodes: graph.nodes.filter((node) => ids.has(node.id)),
     edges: graph.edges.filter((edge) => ids.has(edge.source_id) && ids.has(edge.target_id)),

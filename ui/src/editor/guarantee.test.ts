@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import type { Schemas } from "../api/client";
 import type { Graph } from "./graph";
-import { guarantees, level, type Promised } from "./guarantee";
+import { guarantees, level, type GuaranteeInput } from "./guarantee";
 
 const graph: Graph = {
   nodes: [
@@ -35,11 +35,11 @@ const known: Record<string, Schemas["Connector"]> = {
   web: connector({ repeats: "at_least_once", confirms: "accepted" }),
 };
 
-function promised(over: Partial<Promised> = {}): Promised {
+function promised(over: Partial<GuaranteeInput> = {}): GuaranteeInput {
   return { graph, acknowledge: undefined, buffer: undefined, connectorOf: (id) => known[id], ...over };
 }
 
-const of = (id: string, over?: Partial<Promised>) => guarantees(promised(over)).get(id);
+const of = (id: string, over?: Partial<GuaranteeInput>) => guarantees(promised(over)).get(id);
 
 test("a pushed source with a file buffer is durable unless told otherwise", () => {
   expect([level(promised()), level(promised({ buffer: "ring" }))]).toEqual(["durable", "delivered"]);

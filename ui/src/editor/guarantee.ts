@@ -1,7 +1,7 @@
 import type { Schemas } from "../api/client";
 import { isObject } from "../format/exact";
 import { guaranteeText as text } from "../text/editor";
-import { behind, type Graph } from "./graph";
+import { downstreamOf, type Graph } from "./graph";
 
 type Connector = Schemas["Connector"];
 
@@ -16,17 +16,17 @@ export interface Guarantee {
 }
 
 /** The input for computing guarantees. */
-export interface Promised {
+export interface GuaranteeInput {
   readonly graph: Graph;
   readonly acknowledge: string | undefined;
   readonly buffer: string | undefined;
-  readonly require?: Required | undefined;
+  readonly require?: RequiredGuarantee | undefined;
   /** The connector of a source or sink node, if known. */
   readonly connectorOf: (nodeId: string) => Connector | undefined;
 }
 
 /** The minimum guarantee that sinks must provide. */
-export interface Required {
+export interface RequiredGuarantee {
   readonly confirms?: string | undefined;
   readonly repeats?: string | undefined;
 }
@@ -40,7 +40,7 @@ function promise(connector: Connector | undefined, name: string): unknown {
 }
 
 /** The effective acknowledgment level, applying the default if the document sets none. */
-export function level({ graph, acknowledge, buffer, connectorOf }: Promised): string {
+export function level({ graph, acknowledge, buffer, connectorOf }: GuaranteeInput): string {
   if (acknowledge !== undefined) return acknowledge;
   const source = graph.nodes.find((node) => node.type === "source");
   const rereadable = source && promise(connectorOf(source.id), "rereadable");
@@ -58,7 +58,7 @@ function least<T extends string>(order: readonly T[], given: readonly unknown[])
  * Computes each edge's guarantee: the acknowledgment level before the log, and the duplicate handling after
  * it. An edge is as strong as its weakest downstream sink.
  */
-export function guarantees(promised: Promised): ReadonlyMap<string, Guarantee> {
+export function guarantees(promised: GuaranteeInput): ReadonlyMap<string, Guarantee> {
   const { graph } = promised;
   const types = new Map(graph.nodes.map((node) => [node.id, node.type]));
   const told = text.level[level(promised) === "durable" ? "durable" : "delivered"];
@@ -83,7 +83,7 @@ function sinksBehind({ nodes, edges }: Graph): ReadonlyMap<string, readonly stri
   const back = edges.map((edge) => ({ ...edge, source_id: edge.target_id, target_id: edge.source_id }));
   const found = new Map<string, string[]>();
   for (const { id: sink } of nodes.filter((node) => node.type === "sink")) {
-    for (const id of new Set([sink, ...behind({ nodes, edges: back }, sink)])) {
+    for (const id of new Set([sink, ...downstreamOf({ nodes, edges: back }, sink)])) {
       const known = found.get(id);
       if (known) known.push(sink);
       else found.set(id, [sink]);
@@ -93,7 +93,7 @@ function sinksBehind({ nodes, edges }: Graph): ReadonlyMap<string, readonly stri
 }
 
 /** The guarantee that all of these sinks provide. */
-function given({ connectorOf, require }: Promised, sinks: readonly string[]): Guarantee {
+function given({ connectorOf, require }: GuaranteeInput, sinks: readonly string[]): Guarantee {
   if (sinks.length === 0) return text.nowhere;
   const repeats = least(
     REPEATS,
@@ -109,7 +109,10 @@ function given({ connectorOf, require }: Promised, sinks: readonly string[]): Gu
 }
 
 /** The required guarantee that a connector fails to provide. */
-function lacking(connector: Connector | undefined, required: Required | undefined): string | undefined {
+function lacking(
+  connector: Connector | undefined,
+  required: RequiredGuarantee | undefined,
+): string | undefined {
   const short = (order: readonly string[], name: "repeats" | "confirms") => {
     const [wanted, given] = [required?.[name], promise(connector, name)];
     if (wanted === undefined || typeof given !== "string") return undefined;

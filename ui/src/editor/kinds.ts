@@ -2,12 +2,12 @@ import { documentOf, type Connection, type Connector } from "../api/connections"
 import { namesOf } from "../format/connection";
 import { kindText as text } from "../text/editor";
 import type { NewNode } from "./graph";
-import { DESCRIBED } from "./settings";
+import { STEP_DESCRIPTORS } from "./settings";
 
 export type Group = "source" | "transformation" | "sink" | "saved";
 
 /** An item that can be added to a graph. */
-export interface Kind {
+export interface PaletteItem {
   readonly key: string;
   readonly group: Group;
   readonly title: string;
@@ -21,7 +21,7 @@ export interface Kind {
   readonly connector?: Connector;
 }
 
-const TRANSFORMATIONS = (["mapping", "filter", "condition"] as const).map((type): Kind => ({
+const TRANSFORMATIONS = (["mapping", "filter", "condition"] as const).map((type): PaletteItem => ({
   key: type,
   group: "transformation",
   ...text[type],
@@ -30,7 +30,7 @@ const TRANSFORMATIONS = (["mapping", "filter", "condition"] as const).map((type)
 }));
 
 /** Step types described by the engine. */
-const OTHERS = DESCRIBED.map(({ type, title, summary }): Kind => ({
+const OTHERS = STEP_DESCRIPTORS.map(({ type, title, summary }): PaletteItem => ({
   key: type,
   group: "transformation",
   title,
@@ -39,7 +39,7 @@ const OTHERS = DESCRIBED.map(({ type, title, summary }): Kind => ({
   node: { type },
 }));
 
-function ofConnector(connector: Connector): Kind {
+function ofConnector(connector: Connector): PaletteItem {
   const { direction, type, title, summary } = connector;
   return {
     key: `${direction}/${type}`,
@@ -53,7 +53,7 @@ function ofConnector(connector: Connector): Kind {
 }
 
 /** An existing source or sink. */
-export function ofConnection(direction: "source" | "sink", connection: Connection): Kind {
+export function ofConnection(direction: "source" | "sink", connection: Connection): PaletteItem {
   const { id, type } = connection;
   const { title, more } = namesOf(documentOf(connection));
   return {
@@ -70,7 +70,7 @@ export function ofConnection(direction: "source" | "sink", connection: Connectio
 const USUAL = ["webhook"];
 
 /** Everything that can be added to a graph, in data flow order. */
-export function kindsOf(connectors: readonly Connector[]): readonly Kind[] {
+export function kindsOf(connectors: readonly Connector[]): readonly PaletteItem[] {
   const rank = ({ type }: Connector) => (USUAL.includes(type) ? 0 : 1);
   const all = connectors.toSorted((a, b) => rank(a) - rank(b)).map(ofConnector);
   return [
@@ -84,7 +84,10 @@ export function kindsOf(connectors: readonly Connector[]): readonly Kind[] {
 /**
  * The items valid at a position: anything but a source after a node, and only pass-through steps on an edge.
  */
-export function fits(kinds: readonly Kind[], spot: "after" | "between" | "first"): readonly Kind[] {
+export function fits(
+  kinds: readonly PaletteItem[],
+  spot: "after" | "between" | "first",
+): readonly PaletteItem[] {
   return kinds.filter(({ node }) => {
     if (spot === "first") return node.type === "source";
     return node.type !== "source" && (spot === "after" || node.type !== "sink");
@@ -92,11 +95,11 @@ export function fits(kinds: readonly Kind[], spot: "after" | "between" | "first"
 }
 
 /** The items that match every word, with title prefix matches first. */
-export function found(kinds: readonly Kind[], typed: string): readonly Kind[] {
+export function searchKinds(kinds: readonly PaletteItem[], typed: string): readonly PaletteItem[] {
   const words = typed.toLowerCase().split(/\s+/).filter(Boolean);
-  const said = ({ title, sentence, key }: Kind) => `${title} ${key} ${sentence}`.toLowerCase();
+  const said = ({ title, sentence, key }: PaletteItem) => `${title} ${key} ${sentence}`.toLowerCase();
   const [first = ""] = words;
-  const rank = (kind: Kind) => (kind.title.toLowerCase().startsWith(first) ? 0 : 1);
+  const rank = (kind: PaletteItem) => (kind.title.toLowerCase().startsWith(first) ? 0 : 1);
   return kinds
     .filter((kind) => words.every((word) => said(kind).includes(word)))
     .toSorted((a, b) => rank(a) - rank(b));

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { add, insert, type Graph } from "./graph";
-import { inserted, laidOut, placed, placeOf } from "./layout";
+import { positionInserted, autoLayout, withPositions, positionOf } from "./layout";
 
 const graph: Graph = {
   nodes: [
@@ -13,28 +13,28 @@ const graph: Graph = {
     { id: "bc", source_id: "b", target_id: "c" },
   ],
 };
-const xs = ({ nodes }: Graph) => nodes.map((node) => placeOf(node)?.x);
+const xs = ({ nodes }: Graph) => nodes.map((node) => positionOf(node)?.x);
 
 test("what nobody has placed is laid out in the order of its edges", () => {
-  const [a = 0, b = 0, c = 0] = xs(placed(graph));
+  const [a = 0, b = 0, c = 0] = xs(withPositions(graph));
   expect(a < b && b < c).toBe(true);
   const heap = { ...graph, nodes: graph.nodes.map((node) => ({ ...node, x: 0, y: 0 })) };
-  expect(xs(placed(heap))).toEqual([a, b, c]);
+  expect(xs(withPositions(heap))).toEqual([a, b, c]);
 });
 
 test("what somebody has placed stays there; a new node comes behind the one that leads to it", () => {
   const own = { ...graph, nodes: graph.nodes.map((node, at) => ({ ...node, x: at * 500, y: 7 })) };
-  expect(placed(own)).toBe(own);
-  const there = placed(add(own, { type: "mapping" }, { from: "a" }).graph);
+  expect(withPositions(own)).toBe(own);
+  const there = withPositions(add(own, { type: "mapping" }, { from: "a" }).graph);
   expect(xs(there).slice(0, 3)).toEqual([0, 500, 1000]);
   const [, , , fresh = 0] = xs(there);
   expect(fresh).toBeGreaterThan(216);
 });
 
 test("a node on an edge gets room: what comes behind it moves, and nothing else", () => {
-  const tight = laidOut(graph);
+  const tight = autoLayout(graph);
   const grown = insert(tight, "bc", { type: "mapping" });
-  const [a = 0, b = 0, c = 0, fresh = 0] = xs(inserted(grown.graph, grown.id));
+  const [a = 0, b = 0, c = 0, fresh = 0] = xs(positionInserted(grown.graph, grown.id));
   expect([a, b]).toEqual(xs(tight).slice(0, 2));
   expect(c - fresh).toBeGreaterThan(216);
 });
@@ -55,7 +55,7 @@ test("wires of a condition do not cross: what is true stands above what is false
       { id: "d", source_id: "yes", target_id: "end" },
     ],
   };
-  const { nodes } = laidOut(split);
-  const y = (id: string) => placeOf(nodes.find((node) => node.id === id) ?? { id, type: "" })?.y ?? NaN;
+  const { nodes } = autoLayout(split);
+  const y = (id: string) => positionOf(nodes.find((node) => node.id === id) ?? { id, type: "" })?.y ?? NaN;
   expect(y("yes")).toBeLessThan(y("no"));
 });

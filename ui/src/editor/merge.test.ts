@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import type { JsonObject } from "../format/exact";
-import { merged } from "./merge";
+import { mergeDocuments } from "./merge";
 
 const node = (id: string, more: JsonObject = {}) => ({ id, type: "filter", ...more });
 const edge = (from: string, to: string) => ({ source_id: from, target_id: to });
@@ -14,7 +14,7 @@ test("changes of different places are all in it", () => {
   const mine = { ...base, max_retries: 5, nodes: [...base.nodes, node("mine")] };
   const changed = node("b", { config: { where: "y", keep: true } });
   const theirs = { ...base, nodes: [node("a", { x: 7 }), changed, node("c"), node("theirs")] };
-  const { document, clashes } = merged(base, mine, theirs);
+  const { document, clashes } = mergeDocuments(base, mine, theirs);
   expect(clashes).toEqual([]);
   expect(document["max_retries"]).toBe(5);
   expect(document["nodes"]).toEqual([node("a", { x: 7 }), changed, node("c"), node("theirs"), node("mine")]);
@@ -23,7 +23,7 @@ test("changes of different places are all in it", () => {
 test("both change members of one node", () => {
   const [a, c] = [node("a", { x: 1 }), node("c")];
   const of = (config: JsonObject) => ({ ...base, nodes: [a, node("b", { config }), c] });
-  const { document, clashes } = merged(
+  const { document, clashes } = mergeDocuments(
     base,
     of({ where: "x", keep: false }),
     of({ where: "theirs", keep: true }),
@@ -35,7 +35,7 @@ test("both change members of one node", () => {
 test("where both changed the same, mine holds and the place is named", () => {
   const mine = { ...base, name: "Mine", nodes: [node("a", { x: 2 }), ...base.nodes.slice(1)] };
   const theirs = { ...base, name: "Theirs", nodes: [node("a", { x: 3 }), ...base.nodes.slice(1)] };
-  const { document, clashes } = merged(base, mine, theirs);
+  const { document, clashes } = mergeDocuments(base, mine, theirs);
   expect(document["name"]).toBe("Mine");
   expect(clashes).toEqual([["name"]]);
 });
@@ -43,7 +43,7 @@ test("where both changed the same, mine holds and the place is named", () => {
 test("a node that one removed stays where the other led an edge to it", () => {
   const mine = { ...base, nodes: [...base.nodes, node("d")], edges: [...base.edges, edge("d", "c")] };
   const theirs = { ...base, nodes: base.nodes.slice(0, 2), edges: [edge("a", "b")] };
-  const { document, clashes } = merged(base, mine, theirs);
+  const { document, clashes } = mergeDocuments(base, mine, theirs);
   expect(clashes).toEqual([["nodes", "c"]]);
   expect(document["nodes"]).toEqual([...base.nodes.slice(0, 2), node("d"), node("c")]);
   expect(document["edges"]).toEqual([
@@ -54,7 +54,7 @@ test("a node that one removed stays where the other led an edge to it", () => {
 
 test("what one removed and nobody changed is gone", () => {
   const theirs = { ...base, nodes: base.nodes.slice(0, 2), edges: [edge("a", "b")] };
-  const { document, clashes } = merged(base, { ...base, name: "Mine" }, theirs);
+  const { document, clashes } = mergeDocuments(base, { ...base, name: "Mine" }, theirs);
   expect(clashes).toEqual([]);
   expect(document["nodes"]).toEqual(base.nodes.slice(0, 2));
 });

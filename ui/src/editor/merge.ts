@@ -2,31 +2,37 @@ import { isObject, printExact, scalar, type Json, type JsonObject } from "../for
 import { graphOf, named } from "./graph";
 
 /** The path of a value that both sides changed. */
-export type Clash = readonly string[];
+export type ConflictPath = readonly string[];
 
-export interface Merged {
+export interface MergeResult {
   readonly document: JsonObject;
   /** Conflicting paths, where the first side's value wins. */
-  readonly clashes: readonly Clash[];
+  readonly clashes: readonly ConflictPath[];
 }
 
-type Given = Json | undefined;
+type OptionalJson = Json | undefined;
 
-const same = (one: Given, other: Given) =>
+const same = (one: OptionalJson, other: OptionalJson) =>
   one === other || (one !== undefined && other !== undefined && printExact(one) === printExact(other));
 
 /** Canvas positions never count as conflicts. */
 const PLACE = ["x", "y"];
 
 /** Indexes an array by ID; `undefined` if an ID is missing or duplicated. */
-function byId(value: Given): JsonObject | undefined {
+function byId(value: OptionalJson): JsonObject | undefined {
   if (!Array.isArray(value)) return undefined;
   const found = value.map((each) => [isObject(each) ? scalar(each["id"]) : "", each] as const);
   const ids = new Set(found.map(([id]) => id));
   return ids.has("") || ids.size < found.length ? undefined : Object.fromEntries(found);
 }
 
-function members(base: JsonObject, mine: JsonObject, theirs: JsonObject, at: Clash, clashes: Clash[]) {
+function members(
+  base: JsonObject,
+  mine: JsonObject,
+  theirs: JsonObject,
+  at: ConflictPath,
+  clashes: ConflictPath[],
+) {
   const names = new Set([...Object.keys(theirs), ...Object.keys(mine)]);
   const kept = [...names].flatMap((name) => {
     const value = merge(base[name], mine[name], theirs[name], [...at, name], clashes);
@@ -35,7 +41,13 @@ function members(base: JsonObject, mine: JsonObject, theirs: JsonObject, at: Cla
   return Object.fromEntries(kept);
 }
 
-function merge(base: Given, mine: Given, theirs: Given, at: Clash, clashes: Clash[]): Given {
+function merge(
+  base: OptionalJson,
+  mine: OptionalJson,
+  theirs: OptionalJson,
+  at: ConflictPath,
+  clashes: ConflictPath[],
+): OptionalJson {
   if (same(mine, theirs) || same(base, theirs)) return mine;
   if (same(base, mine)) return theirs;
   if (isObject(mine) && isObject(theirs)) {
@@ -52,7 +64,11 @@ const withIds = (document: JsonObject): JsonObject =>
   Array.isArray(document["edges"]) ? { ...document, edges: document["edges"].map(named) } : document;
 
 /** Restores a node that one side removed and the other connected. */
-function mended(document: JsonObject, sides: readonly JsonObject[], clashes: Clash[]): JsonObject {
+function restoreConnectedNodes(
+  document: JsonObject,
+  sides: readonly JsonObject[],
+  clashes: ConflictPath[],
+): JsonObject {
   const { nodes, edges } = graphOf(document);
   const known = new Set(nodes.map(({ id }) => id));
   const ends = new Set(edges.flatMap((edge) => [edge.source_id, edge.target_id]));
@@ -67,8 +83,8 @@ function mended(document: JsonObject, sides: readonly JsonObject[], clashes: Cla
 }
 
 /** Three-way merge of a document. On conflict `mine` wins, and the path is reported. */
-export function merged(base: JsonObject, mine: JsonObject, theirs: JsonObject): Merged {
-  const clashes: Clash[] = [];
+export function mergeDocuments(base: JsonObject, mine: JsonObject, theirs: JsonObject): MergeResult {
+  const clashes: ConflictPath[] = [];
   const document = members(withIds(base), withIds(mine), withIds(theirs), [], clashes);
-  return { document: mended(document, [mine, theirs], clashes), clashes };
+  return { document: restoreConnectedNodes(document, [mine, theirs], clashes), clashes };
 }

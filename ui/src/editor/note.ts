@@ -1,8 +1,8 @@
 import { isObject, member, scalar, type Json } from "../format/exact";
 
 /** Note colors. The text keeps the page's color in both themes. */
-export const COLOURS = ["yellow", "blue", "green", "pink", "gray"] as const;
-export type Colour = (typeof COLOURS)[number];
+export const COLORS = ["yellow", "blue", "green", "pink", "gray"] as const;
+export type NoteColor = (typeof COLORS)[number];
 
 /** A note's default, minimum and maximum width, in pixels. */
 export const [USUAL, NARROW, WIDE] = [220, 140, 640];
@@ -14,7 +14,7 @@ export interface Note {
   readonly x: number;
   readonly y: number;
   readonly width: number;
-  readonly colour: Colour;
+  readonly colour: NoteColor;
 }
 
 const number = (value: Json | undefined, usual: number) => {
@@ -25,7 +25,7 @@ const number = (value: Json | undefined, usual: number) => {
 /** Parses a possibly handwritten note; `undefined` if it has no ID. */
 export function noteIn(value: Json): Note | undefined {
   if (!isObject(value) || typeof value["id"] !== "string" || value["id"] === "") return undefined;
-  const colour = COLOURS.find((each) => each === value["colour"]) ?? "yellow";
+  const colour = COLORS.find((each) => each === value["colour"]) ?? "yellow";
   return {
     id: value["id"],
     text: scalar(value["text"]),
@@ -43,7 +43,7 @@ export function notesIn(value: Json | undefined): readonly Note[] {
 }
 
 /** A note's style. */
-export const paper = (colour: Colour) => ({
+export const noteStyle = (colour: NoteColor) => ({
   background: `var(--mantine-color-${colour}-light)`,
   border: `1px solid var(--mantine-color-${colour}-outline)`,
   borderRadius: "var(--mantine-radius-sm)",

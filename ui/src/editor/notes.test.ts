@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { parseExact, printExact, type JsonObject } from "../format/exact";
 import { differences } from "./changed";
 import { draftOf, onGraph } from "./draft";
-import { laidOut } from "./layout";
+import { autoLayout } from "./layout";
 import { notesIn } from "./note";
 import { addNotes, changeNote, notesAt, removeNotes, withNotesAlong } from "./notes";
 import { graphOf } from "./graph";
@@ -43,7 +43,7 @@ test("what was typed by hand is read as far as it goes, and what nobody knows of
 test("a note goes with the node that it stands next to, when the graph is tidied and when a part is copied", () => {
   const above = { ...note, x: 900, y: 40 };
   const { document: grown } = addNotes(document, [above]);
-  const tidied = withNotesAlong(onGraph(laidOut))(grown);
+  const tidied = withNotesAlong(onGraph(autoLayout))(grown);
   const sink = graphOf(tidied).nodes[1];
   const [moved] = notesIn(tidied["notes"]);
   expect([moved?.x, moved?.y]).toEqual([Number(sink?.["x"]), Number(sink?.["y"]) - 50]);

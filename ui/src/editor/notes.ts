@@ -1,7 +1,7 @@
 import { isObject, member, scalar, without, type Json, type JsonObject } from "../format/exact";
-import { pictureOf } from "./draft";
+import { positionedGraphOf } from "./draft";
 import type { Graph } from "./graph";
-import { NODE_HEIGHT, NODE_WIDTH, placeOf, type Place } from "./layout";
+import { NODE_HEIGHT, NODE_WIDTH, positionOf, type CanvasPosition } from "./layout";
 import { noteIn, type Note } from "./note";
 
 const list = (document: JsonObject) => (Array.isArray(document["notes"]) ? document["notes"] : []);
@@ -37,9 +37,9 @@ export function addNotes(
 }
 
 /** A free position for a note: on the left, below all nodes and notes. */
-export function belowAll(document: JsonObject): Place {
+export function belowAll(document: JsonObject): CanvasPosition {
   const taken = [
-    ...pictureOf(document).nodes.flatMap((node) => placeOf(node) ?? []),
+    ...positionedGraphOf(document).nodes.flatMap((node) => positionOf(node) ?? []),
     ...list(document).flatMap((each) => noteIn(each) ?? []),
   ];
   if (taken.length === 0) return { x: 0, y: 0 };
@@ -65,10 +65,10 @@ export function removeNotes(document: JsonObject, ids: ReadonlySet<string>): Jso
 
 /** The node next to a note, which the note is assumed to describe. */
 function nearest(graph: Graph, { x, y, width }: Note): string | undefined {
-  const far = (place: Place) =>
+  const far = (place: CanvasPosition) =>
     Math.hypot(place.x + NODE_WIDTH / 2 - x - width / 2, place.y + NODE_HEIGHT / 2 - y);
   const all = graph.nodes.flatMap((node) => {
-    const place = placeOf(node);
+    const place = positionOf(node);
     return place ? [{ id: node.id, far: far(place) }] : [];
   });
   return all.toSorted((one, other) => one.far - other.far)[0]?.id;
@@ -81,7 +81,7 @@ export function notesAt(graph: Graph, notes: readonly Note[], nodes: ReadonlySet
 
 /** Moves each note along with its adjacent node. */
 export function moveAlong(notes: readonly Note[], before: Graph, after: Graph): readonly Note[] {
-  const places = (graph: Graph) => new Map(graph.nodes.map((node) => [node.id, placeOf(node)]));
+  const places = (graph: Graph) => new Map(graph.nodes.map((node) => [node.id, positionOf(node)]));
   const [were, are] = [places(before), places(after)];
   return notes.map((note) => {
     const id = nearest(before, note) ?? "";
@@ -97,7 +97,7 @@ export const withNotesAlong =
     const next = change(document);
     const notes = list(document).flatMap((each) => noteIn(each) ?? []);
     if (notes.length === 0) return next;
-    return moveAlong(notes, pictureOf(document), pictureOf(next)).reduce(
+    return moveAlong(notes, positionedGraphOf(document), positionedGraphOf(next)).reduce(
       (changed, { id, x, y }) => changeNote(changed, id, { x, y }),
       next,
     );

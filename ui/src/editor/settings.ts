@@ -2,7 +2,7 @@ import { settingsText as text } from "../text/editor";
 import { withMember, type Schema } from "../forms/schema";
 import { member, type JsonObject } from "../format/exact";
 import described from "./described.json";
-import { remembers, type GraphNode } from "./graph";
+import { isStateful, type GraphNode } from "./graph";
 
 const OPERATORS = {
   "=": text.operator.is,
@@ -82,7 +82,7 @@ const FIELDS: Schema = {
 };
 
 /** A step type described by the engine. */
-interface Described {
+interface StepDescriptor {
   readonly type: string;
   readonly title: string;
   readonly summary: string;
@@ -90,17 +90,17 @@ interface Described {
 }
 
 /** Step types whose form schemas come from the engine. */
-export const DESCRIBED = described.nodes as unknown as readonly Described[];
+export const STEP_DESCRIPTORS = described.nodes as unknown as readonly StepDescriptor[];
 
 function withOnError(type: string, schema: Schema): Schema {
   // Stateful operators always dead-letter messages that they cannot process.
-  if (remembers(type) || type === "approve") return schema;
+  if (isStateful(type) || type === "approve") return schema;
   return { ...schema, properties: { ...schema.properties, on_error: ON_ERROR } };
 }
 
 /** Step configuration schemas. Source and sink schemas come from their connectors. */
 const SCHEMAS: Readonly<Record<string, Schema>> = {
-  ...Object.fromEntries(DESCRIBED.map(({ type, schema }) => [type, withOnError(type, schema)])),
+  ...Object.fromEntries(STEP_DESCRIPTORS.map(({ type, schema }) => [type, withOnError(type, schema)])),
   filter: CONDITIONS,
   condition: CONDITIONS,
   mapping: FIELDS,

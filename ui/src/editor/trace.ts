@@ -1,6 +1,6 @@
 import type { Schemas } from "../api/client";
 import type { ProblemAt } from "../api/problem";
-import { steps as stepsOf } from "../format/place";
+import { pointerSegments as stepsOf } from "../format/jsonLocation";
 import { branchOf, graphOf, remove, type Graph } from "./graph";
 import { withGraph } from "./draft";
 import type { JsonObject } from "../format/exact";
@@ -9,7 +9,7 @@ export type Trace = Schemas["Trace"];
 export type MessageView = Schemas["MessageView"];
 
 /** A step's result for a traced message. */
-export interface Done {
+export interface StepResult {
   readonly input: MessageView | undefined;
   readonly outputs: readonly Trace["steps"][number]["outputs"][number][];
   readonly outcome: Trace["steps"][number]["outcome"] | undefined;
@@ -17,7 +17,10 @@ export interface Done {
 }
 
 /** Removes invalid nodes from a document, so that a message can be traced up to them. */
-export function withoutFaulty(document: JsonObject, problems: readonly ProblemAt[]): JsonObject | undefined {
+export function withoutInvalidNodes(
+  document: JsonObject,
+  problems: readonly ProblemAt[],
+): JsonObject | undefined {
   const graph = graphOf(document);
   const faulty = new Set(
     problems.flatMap(({ pointer }) => {
@@ -33,7 +36,7 @@ export function withoutFaulty(document: JsonObject, problems: readonly ProblemAt
  * A step's result for a traced message. A step that could not be traced still has its input, taken from the
  * upstream output.
  */
-export function doneAt(graph: Graph, trace: Trace, id: string): Done {
+export function stepResultAt(graph: Graph, trace: Trace, id: string): StepResult {
   const step = trace.steps.find((each) => each.node === id);
   if (step) {
     const { input, outputs, outcome, error } = step;

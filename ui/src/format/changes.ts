@@ -1,7 +1,7 @@
 import { isLosslessNumber, stringify } from "lossless-json";
 
 /** A single difference. */
-export interface Change {
+export interface JsonChange {
   /** A JSON pointer. */
   readonly pointer: string;
   /** The JSON value, or `undefined` if absent. */
@@ -23,7 +23,7 @@ export function members(value: unknown): Members | undefined {
 }
 
 /** Lists the differences between two values. */
-export function changes(was: unknown, is: unknown, pointer = ""): Change[] {
+export function changes(was: unknown, is: unknown, pointer = ""): JsonChange[] {
   const before = members(was);
   const after = members(is);
   if (before === undefined || after === undefined || Array.isArray(was) !== Array.isArray(is)) {

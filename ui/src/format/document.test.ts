@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { diffLines, excerpt } from "./diff";
 import { isObject, parseExact, printExact, scalar } from "./exact";
-import { below, placeOf } from "./place";
+import { childPointer, locate } from "./jsonLocation";
 
 test("D13: numbers keep their digits on the way through an editor", () => {
   const text = '{\n  "id": 9007199254740993,\n  "price": 12.50,\n  "big": 1E400\n}';
@@ -42,11 +42,11 @@ test("far from a change lines are left out", () => {
 test("a pointer is found in the text, or what is around it", () => {
   const text = '{\n  "nodes": [\n    {"id": "a/b"},\n    {"id": "c", "x~": 1}\n  ]\n}';
   const shown = (pointer: string) => {
-    const place = placeOf(text, pointer);
+    const place = locate(text, pointer);
     return place && `${place.line} ${text.slice(place.from, place.to)}`;
   };
   expect(shown("/nodes/0/id")).toBe('3 "a/b"');
-  expect(shown(below("/nodes/1", "x~"))).toBe("4 1");
+  expect(shown(childPointer("/nodes/1", "x~"))).toBe("4 1");
   expect(shown("/nodes/1/missing")).toBe('4 {"id": "c", "x~": 1}');
-  expect(placeOf("{", "/a")).toBeUndefined();
+  expect(locate("{", "/a")).toBeUndefined();
 });

@@ -1,4 +1,4 @@
-import { below, steps } from "./place";
+import { childPointer, pointerSegments } from "./jsonLocation";
 
 /**
  * The canonical path of a message field: `customer.city`. Falls back to a JSON pointer, which the server also
@@ -12,7 +12,7 @@ export function pathOf(names: readonly string[]): string {
 
 /** A field's JSON pointer, which is unambiguous even if a key contains dots. */
 export const pointerOf = (names: readonly string[]): string =>
-  names.reduce((pointer, name) => below(pointer, name), "");
+  names.reduce((pointer, name) => childPointer(pointer, name), "");
 
 /** Converts a JSON pointer to a field path. */
-export const pathAt = (pointer: string): string => pathOf(steps(pointer));
+export const pathAt = (pointer: string): string => pathOf(pointerSegments(pointer));

@@ -2,7 +2,7 @@ import { Box, Fieldset, Stack, Text } from "@mantine/core";
 import { createContext, useContext, type ReactNode } from "react";
 import type { ProblemAt } from "../api/problem";
 import { scalar, type Json } from "../format/exact";
-import { Said } from "../parts/Said";
+import { ServerMessage } from "../components/ServerMessage";
 import { connectionText as text } from "../text/connections";
 import { ListField, MapField, ObjectField, VariantsField } from "./containers";
 import {
@@ -16,7 +16,7 @@ import {
   TextField,
 } from "./scalars";
 import { ProgramField } from "./ProgramField";
-import { kindOf, plain, type Schema } from "./schema";
+import { kindOf, resolveSchema, type Schema } from "./schema";
 
 /** Context shared by all fields of a form. */
 export interface Form {
@@ -47,7 +47,7 @@ export interface FieldProps {
 /** Common input props: label, description and server validation error. */
 export function useInput({ schema: given, label, pointer, required }: FieldProps) {
   const { root, problems, readOnly, fields } = useContext(FormContext);
-  const schema = plain(root, given);
+  const schema = resolveSchema(root, given);
   const unit = schema["x-unit"];
   const own = problems.filter((problem) => problem.pointer === pointer && !problem.warning);
   return {
@@ -57,10 +57,13 @@ export function useInput({ schema: given, label, pointer, required }: FieldProps
     props: {
       id: pointer,
       label: unit ? `${label} (${unit})` : label,
-      description: schema.description ? <Described>{schema.description}</Described> : undefined,
+      description: schema.description ? <Description>{schema.description}</Description> : undefined,
       placeholder: placeholder(schema),
       required: required ?? false,
-      error: own.length > 0 ? <Said>{own.map((problem) => problem.message).join("; ")}</Said> : undefined,
+      error:
+        own.length > 0 ? (
+          <ServerMessage>{own.map((problem) => problem.message).join("; ")}</ServerMessage>
+        ) : undefined,
       disabled: readOnly,
       // Tells the sample field picker what can be inserted here.
       "data-takes": schema.format,
@@ -76,8 +79,8 @@ function placeholder(schema: Schema): string {
 }
 
 /** A description, with backticks rendered as code. */
-export function Described({ children }: { children: string }) {
-  return <Said>{children.replaceAll(/\s+/g, " ")}</Said>;
+export function Description({ children }: { children: string }) {
+  return <ServerMessage>{children.replaceAll(/\s+/g, " ")}</ServerMessage>;
 }
 
 /** The form field for one value. */
@@ -115,9 +118,9 @@ export function SchemaField(props: FieldProps) {
       return <MapField {...props} values={kind.values} />;
     case "object":
       return (
-        <Grouped {...props}>
+        <FieldGroup {...props}>
           <ObjectField {...props} />
-        </Grouped>
+        </FieldGroup>
       );
     case "variants":
       return <VariantsField {...props} by={kind.by} variants={kind.variants} />;
@@ -127,7 +130,7 @@ export function SchemaField(props: FieldProps) {
 }
 
 /** A labeled group of fields. */
-export function Grouped({ children, ...props }: FieldProps & { children: ReactNode }) {
+export function FieldGroup({ children, ...props }: FieldProps & { children: ReactNode }) {
   const { props: input } = useInput(props);
   return (
     <Fieldset legend={props.label} id={props.pointer} tabIndex={-1} p="sm">

@@ -2,7 +2,7 @@ import { Textarea } from "@mantine/core";
 import { useRef, type ReactNode } from "react";
 import type { ProblemAt } from "../api/problem";
 import { parseExact } from "../format/exact";
-import { placeOf } from "../format/place";
+import { locate } from "../format/jsonLocation";
 import { Problems } from "./Problems";
 
 /** The JSON syntax error in a text, if any. */
@@ -37,7 +37,7 @@ export function JsonText({
 }) {
   const area = useRef<HTMLTextAreaElement>(null);
   const go = (pointer: string) => {
-    const place = placeOf(value, pointer);
+    const place = locate(value, pointer);
     if (!place || !area.current) return;
     const { current } = area;
     current.focus();
@@ -64,7 +64,7 @@ export function JsonText({
       <Problems
         title={title}
         problems={problems}
-        line={(pointer) => placeOf(value, pointer)?.line}
+        line={(pointer) => locate(value, pointer)?.line}
         onGo={go}
       />
     </>

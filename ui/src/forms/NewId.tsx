@@ -1,7 +1,7 @@
-import { Said } from "../parts/Said";
+import { ServerMessage } from "../components/ServerMessage";
 import { text } from "../text/en";
 
 /** Shows the ID that will be derived from a name. */
 export function NewId({ id }: { id: string }) {
-  return <Said>{text.newId(id)}</Said>;
+  return <ServerMessage>{text.newId(id)}</ServerMessage>;
 }

@@ -1,7 +1,7 @@
 import { Alert, Anchor, Code, List } from "@mantine/core";
 import { IconAlertTriangle, IconInfoCircle } from "@tabler/icons-react";
 import type { ProblemAt } from "../api/problem";
-import { Said } from "../parts/Said";
+import { ServerMessage } from "../components/ServerMessage";
 import { unitText } from "../text/units";
 
 /** A document's validation errors, each linked to its location. */
@@ -46,7 +46,7 @@ export function Problems({
                   </Anchor>{" "}
                 </>
               )}
-              <Said>{problem.message}</Said>
+              <ServerMessage>{problem.message}</ServerMessage>
             </List.Item>
           );
         })}

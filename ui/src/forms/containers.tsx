@@ -14,22 +14,30 @@ import { useDisclosure } from "@mantine/hooks";
 import { IconPlus, IconTrash } from "@tabler/icons-react";
 import { Fragment, useContext, useState } from "react";
 import { isObject, member, scalar, type Json } from "../format/exact";
-import { below } from "../format/place";
+import { childPointer } from "../format/jsonLocation";
 import { connectionText as text } from "../text/connections";
-import { Field, FormContext, Grouped, type FieldProps } from "./Field";
-import { isKeptSecret, kindOf, plain, unknownKeys, withMember, type Schema, type Variant } from "./schema";
+import { Field, FormContext, FieldGroup, type FieldProps } from "./Field";
+import {
+  isStoredSecret,
+  kindOf,
+  resolveSchema,
+  unknownKeys,
+  withMember,
+  type Schema,
+  type Variant,
+} from "./schema";
 
 /** An object's fields: required and common ones first, advanced ones collapsed. */
 export function ObjectField({ schema: given, pointer, value, onChange }: FieldProps) {
   const { root, problems, note } = useContext(FormContext);
-  const schema = plain(root, given);
+  const schema = resolveSchema(root, given);
   const members = Object.entries(schema.properties ?? {}).filter(([, each]) => !each["x-hidden"]);
   const advanced = members.filter(([, each]) => each["x-advanced"]);
   const usual = members.filter(([, each]) => !each["x-advanced"]);
   const touched = advanced.some(
     ([name]) =>
       member(value, name) !== undefined ||
-      problems.some((problem) => problem.pointer.startsWith(below(pointer, name))),
+      problems.some((problem) => problem.pointer.startsWith(childPointer(pointer, name))),
   );
   const [open, more] = useDisclosure(false);
   const unknown = unknownKeys(root, given, value);
@@ -38,12 +46,12 @@ export function ObjectField({ schema: given, pointer, value, onChange }: FieldPr
       <Field
         schema={each}
         label={name}
-        pointer={below(pointer, name)}
+        pointer={childPointer(pointer, name)}
         value={member(value, name)}
         onChange={(next) => onChange(withMember(value, name, next))}
         required={schema.required?.includes(name)}
       />
-      {note?.below === below(pointer, name) && note.says}
+      {note?.below === childPointer(pointer, name) && note.says}
     </Fragment>
   );
   return (
@@ -87,12 +95,12 @@ export function ListField({ items, ...props }: FieldProps & { items: Schema }) {
   const fresh = kindOf(root, items).kind === "object" ? {} : "";
   const given = Array.isArray(value) ? value : [];
   // A non-empty array starts with one blank item.
-  const list = given.length === 0 && plain(root, schema).minItems ? [fresh] : given;
+  const list = given.length === 0 && resolveSchema(root, schema).minItems ? [fresh] : given;
   const set = (next: Json[]) => onChange(next.length === 0 ? undefined : next);
   // Inputs hold their own text, so removing an item remounts those after it.
   const [removed, setRemoved] = useState(0);
   return (
-    <Grouped {...props}>
+    <FieldGroup {...props}>
       <Stack gap="xs">
         {list.map((item, at) => (
           <Group key={`${removed} ${at}`} gap="xs" align="flex-end" wrap="nowrap">
@@ -100,7 +108,7 @@ export function ListField({ items, ...props }: FieldProps & { items: Schema }) {
               <Field
                 schema={items}
                 label={text.list.item(at + 1)}
-                pointer={below(pointer, at)}
+                pointer={childPointer(pointer, at)}
                 value={item}
                 onChange={(next) => set(list.with(at, next ?? fresh))}
               />
@@ -123,7 +131,7 @@ export function ListField({ items, ...props }: FieldProps & { items: Schema }) {
         ))}
         {!readOnly && <Add label={props.label} onClick={() => set([...list, fresh])} />}
       </Stack>
-    </Grouped>
+    </FieldGroup>
   );
 }
 
@@ -157,7 +165,7 @@ export function MapField({ values, ...props }: FieldProps & { values: Schema }) 
   const [given] = useState(() => (isObject(value) ? value : {}));
   const [rows, setRows] = useState<readonly Row[]>(() => {
     const there = Object.entries(given).filter(([, each]) => each !== null);
-    if (there.length === 0 && plain(root, schema).minProperties)
+    if (there.length === 0 && resolveSchema(root, schema).minProperties)
       return [{ key: 0, name: "", value: undefined }];
     return there.map(([name, each], key) => ({ key, name, value: each }));
   });
@@ -165,7 +173,7 @@ export function MapField({ values, ...props }: FieldProps & { values: Schema }) 
     setRows(next);
     const said = next.filter((row) => row.name !== "").map((row) => [row.name, row.value ?? ""] as const);
     // The server keeps omitted secrets, so a removal must be explicit.
-    const gone = Object.keys(given).filter((name) => given[name] === null || isKeptSecret(given[name]));
+    const gone = Object.keys(given).filter((name) => given[name] === null || isStoredSecret(given[name]));
     const all = { ...Object.fromEntries(gone.map((name) => [name, null])), ...Object.fromEntries(said) };
     onChange(Object.keys(all).length === 0 ? undefined : all);
   };
@@ -177,7 +185,7 @@ export function MapField({ values, ...props }: FieldProps & { values: Schema }) 
     return <TextRow {...props} />;
   }
   return (
-    <Grouped {...props}>
+    <FieldGroup {...props}>
       <Stack gap="xs">
         {rows.map(({ key, name, value: each }, at) => (
           <Group key={key} gap="xs" align="flex-start" wrap="nowrap">
@@ -194,7 +202,7 @@ export function MapField({ values, ...props }: FieldProps & { values: Schema }) 
               <Field
                 schema={values}
                 label={text.map.value}
-                pointer={below(pointer, name)}
+                pointer={childPointer(pointer, name)}
                 value={each}
                 onChange={(next) => set(rows.with(at, { key, name, value: next }))}
               />
@@ -215,7 +223,7 @@ export function MapField({ values, ...props }: FieldProps & { values: Schema }) 
         ))}
         {!readOnly && <Add label={props.label} onClick={more} />}
       </Stack>
-    </Grouped>
+    </FieldGroup>
   );
 }
 
@@ -237,7 +245,7 @@ export function VariantsField({
     <Fieldset legend={props.label} p="sm">
       <Stack gap="sm">
         <NativeSelect
-          id={below(pointer, by)}
+          id={childPointer(pointer, by)}
           label={by}
           disabled={readOnly}
           value={chosen?.value ?? ""}

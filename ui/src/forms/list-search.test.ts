@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { pageOf, readNarrowSearch } from "./list-search";
+import { pageOf, readFilterSearch } from "./list-search";
 
 test("an address says what a list is narrowed to; what makes no sense there is left out", () => {
   const given = {
@@ -11,15 +11,15 @@ test("an address says what a list is narrowed to; what makes no sense there is l
     active: false,
     other: 1,
   };
-  expect(readNarrowSearch("workflows", given)).toEqual({
+  expect(readFilterSearch("workflows", given)).toEqual({
     page: 3,
     search: "42",
     tag: "billing",
     favourite: true,
     active: false,
   });
-  expect(readNarrowSearch("sinks", given)).toMatchObject({ type: "file" });
-  expect(readNarrowSearch("sinks", given)).not.toHaveProperty("active");
-  expect(readNarrowSearch("workflows", { page: 1, tag: "", favourite: "yes", active: "maybe" })).toEqual({});
+  expect(readFilterSearch("sinks", given)).toMatchObject({ type: "file" });
+  expect(readFilterSearch("sinks", given)).not.toHaveProperty("active");
+  expect(readFilterSearch("workflows", { page: 1, tag: "", favourite: "yes", active: "maybe" })).toEqual({});
   expect(pageOf({ tag: "billing" })).toEqual({ page: 1, limit: 50, tag: "billing" });
 });

@@ -1,5 +1,5 @@
-import { said } from "../app/address";
-import type { Kind, Narrow } from "../api/lists";
+import { stringParam } from "../app/searchParams";
+import type { ResourceKind, ListFilter } from "../api/lists";
 
 /** Rows per page. */
 export const PAGE_ROWS = 50;
@@ -11,26 +11,26 @@ export interface ListSearch {
 }
 
 /** The URL state of a list that also has filters. */
-export interface NarrowSearch extends Narrow {
+export interface FilterSearch extends ListFilter {
   readonly page?: number;
 }
 
 /** Parses the page and search text from the URL, ignoring invalid values. */
 export function readListSearch(search: Record<string, unknown>): ListSearch {
   const page = Number(search["page"]);
-  return { ...(Number.isInteger(page) && page > 1 ? { page } : {}), ...said(search, "search") };
+  return { ...(Number.isInteger(page) && page > 1 ? { page } : {}), ...stringParam(search, "search") };
 }
 
 /** Parses the filters that apply to this resource type. */
-export function readNarrowSearch(kind: Kind, search: Record<string, unknown>): NarrowSearch {
+export function readFilterSearch(kind: ResourceKind, search: Record<string, unknown>): FilterSearch {
   const { favourite, active } = search;
   return {
     ...readListSearch(search),
-    ...said(search, "tag"),
+    ...stringParam(search, "tag"),
     ...(favourite === true ? { favourite } : {}),
-    ...(kind === "workflows" ? (typeof active === "boolean" ? { active } : {}) : said(search, "type")),
+    ...(kind === "workflows" ? (typeof active === "boolean" ? { active } : {}) : stringParam(search, "type")),
   };
 }
 
 /** Converts URL state to an API query. */
-export const pageOf = ({ page = 1, ...narrow }: NarrowSearch) => ({ page, limit: PAGE_ROWS, ...narrow });
+export const pageOf = ({ page = 1, ...narrow }: FilterSearch) => ({ page, limit: PAGE_ROWS, ...narrow });

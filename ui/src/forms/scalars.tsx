@@ -2,10 +2,10 @@ import { Button, Group, Input, NativeSelect, PasswordInput, Text, Textarea, Text
 import { LosslessNumber } from "lossless-json";
 import { useState } from "react";
 import { parseExact, printExact, scalar, type Json } from "../format/exact";
-import { Said } from "../parts/Said";
+import { ServerMessage } from "../components/ServerMessage";
 import { connectionText as text } from "../text/connections";
 import { useInput, type FieldProps } from "./Field";
-import { isKeptSecret, type Choice } from "./schema";
+import { isStoredSecret, type Choice } from "./schema";
 
 /**
  * A string input that suggests known message fields. An empty value is omitted, so that the default applies.
@@ -154,7 +154,7 @@ export function ChoiceField({ choices, ...props }: FieldProps & { choices: reado
       />
       {chosen?.description && !chosen.description.includes(`\`${chosen.value}\`.`) && (
         <Text size="xs" c="dimmed" mt={4}>
-          <Said>{`${chosen.value}: ${chosen.description}`}</Said>
+          <ServerMessage>{`${chosen.value}: ${chosen.description}`}</ServerMessage>
         </Text>
       )}
     </div>
@@ -171,7 +171,7 @@ export function SecretField(props: FieldProps) {
   const { value, onChange, label } = props;
   const [kept] = useState<Json | undefined>(() =>
     // Only a stored secret can be marked for removal.
-    value === null ? { $secret: "set" } : isKeptSecret(value) ? value : undefined,
+    value === null ? { $secret: "set" } : isStoredSecret(value) ? value : undefined,
   );
   const [replacing, setReplacing] = useState(false);
   // After a button press, focus moves to the control that replaces it.
@@ -186,7 +186,7 @@ export function SecretField(props: FieldProps) {
     onChange(next);
   };
   const removed = kept !== undefined && value === null;
-  if ((isKeptSecret(value) && !replacing) || removed) {
+  if ((isStoredSecret(value) && !replacing) || removed) {
     return (
       <Input.Wrapper
         id={input.id}
@@ -211,7 +211,7 @@ export function SecretField(props: FieldProps) {
       </Input.Wrapper>
     );
   }
-  const shown = isKeptSecret(value) ? "" : scalar(value);
+  const shown = isStoredSecret(value) ? "" : scalar(value);
   return (
     <div>
       <PasswordInput
@@ -226,7 +226,7 @@ export function SecretField(props: FieldProps) {
       />
       <Group gap="xs" mt={4}>
         <Text size="xs" c="dimmed">
-          <Said>{text.secret.hint}</Said>
+          <ServerMessage>{text.secret.hint}</ServerMessage>
         </Text>
         {kept !== undefined && (
           <Small label={label} onClick={() => put(kept)}>

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { parseExact, printExact } from "../format/exact";
-import { placed } from "./placed";
-import { isKeptSecret, kindOf, plain, unknownKeys, withMember, type Schema } from "./schema";
+import { attachToFields } from "./fieldErrors";
+import { isStoredSecret, kindOf, resolveSchema, unknownKeys, withMember, type Schema } from "./schema";
 
 const kind = (schema: Schema) => kindOf(schema, schema);
 
@@ -30,7 +30,7 @@ test("a choice that may be null is a choice, and keeps the outer description", (
       { value: "b", label: undefined, description: "B" },
     ],
   });
-  expect(plain(schema, schema).description).toBe("outer");
+  expect(resolveSchema(schema, schema).description).toBe("outer");
 });
 
 test("objects are told apart by the member that is a constant in each", () => {
@@ -66,13 +66,13 @@ test("D13: what a form does not know is kept, and numbers keep their digits", ()
 });
 
 test("D12: a kept secret is sent back as it was, and never its mask as a text", () => {
-  expect(isKeptSecret(parseExact('{"$secret": "set"}'))).toBe(true);
-  expect(isKeptSecret("${env:KEY}")).toBe(false);
+  expect(isStoredSecret(parseExact('{"$secret": "set"}'))).toBe(true);
+  expect(isStoredSecret("${env:KEY}")).toBe(false);
 });
 
 test("what is missing is said at the field where it is to be", () => {
   const found = { pointer: "/config", message: "`table` is missing", warning: false };
-  expect(placed([found])[0]?.pointer).toBe("/config/table");
+  expect(attachToFields([found])[0]?.pointer).toBe("/config/table");
   const other = { pointer: "/config/port", message: "`0` is less than 1", warning: false };
-  expect(placed([other])).toEqual([other]);
+  expect(attachToFields([other])).toEqual([other]);
 });

@@ -49,7 +49,7 @@ export interface Variant {
 }
 
 /** The type of input for a value. */
-export type Kind =
+export type InputKind =
   | {
       readonly kind:
         "secret" | "text" | "program" | "script" | "literal" | "integer" | "number" | "boolean" | "json";
@@ -61,16 +61,16 @@ export type Kind =
   | { readonly kind: "variants"; readonly by: string; readonly variants: readonly Variant[] };
 
 /** Resolves references and drops `null` from the type, since it is equivalent to absent. */
-export function plain(root: Schema, schema: Schema, depth = 0): Schema {
+export function resolveSchema(root: Schema, schema: Schema, depth = 0): Schema {
   if (depth > 16) return {};
   if (schema.$ref?.startsWith("#")) {
     const { $ref, ...rest } = schema;
-    return plain(root, { ...pointed(root, $ref.slice(1)), ...rest }, depth + 1);
+    return resolveSchema(root, { ...pointed(root, $ref.slice(1)), ...rest }, depth + 1);
   }
   const branches = schema.anyOf ?? schema.oneOf;
   const present = branches?.filter((branch) => branch.type !== "null");
   if (branches && present?.length === 1 && present[0]) {
-    return { ...plain(root, present[0], depth + 1), ...omit(schema, "anyOf", "oneOf") };
+    return { ...resolveSchema(root, present[0], depth + 1), ...omit(schema, "anyOf", "oneOf") };
   }
   if (Array.isArray(schema.type)) {
     const types = schema.type.filter((type) => type !== "null");
@@ -90,8 +90,8 @@ function pointed(root: Schema, pointer: string): Schema {
 }
 
 /** Chooses the input type for a schema, falling back to JSON. */
-export function kindOf(root: Schema, given: Schema): Kind {
-  const schema = plain(root, given);
+export function kindOf(root: Schema, given: Schema): InputKind {
+  const schema = resolveSchema(root, given);
   if (schema.writeOnly) return { kind: "secret" };
   if (schema.format === "literal") return { kind: "literal" };
   if (schema.format === "vrl") return { kind: "program" };
@@ -122,7 +122,7 @@ export function kindOf(root: Schema, given: Schema): Kind {
 function choicesOf(root: Schema, schema: Schema): Choice[] | undefined {
   if (schema.enum?.every((value) => typeof value === "string"))
     return schema.enum.map((value) => ({ value }));
-  const branches = (schema.oneOf ?? schema.anyOf ?? []).map((branch) => plain(root, branch));
+  const branches = (schema.oneOf ?? schema.anyOf ?? []).map((branch) => resolveSchema(root, branch));
   const choices = branches.flatMap((branch) => {
     if (typeof branch.const === "string")
       return [{ value: branch.const, label: branch.title, description: branch.description }];
@@ -135,8 +135,8 @@ function choicesOf(root: Schema, schema: Schema): Choice[] | undefined {
 }
 
 /** The variants of a union that has a constant discriminator field. */
-function variantsOf(root: Schema, schema: Schema): Kind | undefined {
-  const branches = (schema.oneOf ?? schema.anyOf ?? []).map((branch) => plain(root, branch));
+function variantsOf(root: Schema, schema: Schema): InputKind | undefined {
+  const branches = (schema.oneOf ?? schema.anyOf ?? []).map((branch) => resolveSchema(root, branch));
   const [first] = branches;
   const names = Object.keys(first?.properties ?? {});
   const constant = (branch: Schema, name: string) => {
@@ -153,13 +153,13 @@ function variantsOf(root: Schema, schema: Schema): Kind | undefined {
 }
 
 /** Whether a value is the marker of a stored secret. */
-export function isKeptSecret(value: Json | undefined): boolean {
+export function isStoredSecret(value: Json | undefined): boolean {
   return isObject(value) && member(value, "$secret") !== undefined;
 }
 
 /** Keys that the schema does not define. They are preserved. */
 export function unknownKeys(root: Schema, schema: Schema, value: Json | undefined): string[] {
-  const known = plain(root, schema).properties;
+  const known = resolveSchema(root, schema).properties;
   return known && isObject(value) ? Object.keys(value).filter((name) => !Object.hasOwn(known, name)) : [];
 }
 

@@ -4,12 +4,12 @@ import { Text, useComputedColorScheme } from "@mantine/core";
 import { useElementSize, useMergedRef } from "@mantine/hooks";
 import { useEffect, useRef, type MouseEvent } from "react";
 import UPlot from "uplot";
-import type { Happening } from "../api/history";
+import type { HistoryEvent } from "../api/history";
 import { useZone } from "../app/clock";
 import { absolute, type Zone } from "../format/time";
-import { happened } from "../text/history";
+import { describeEvent } from "../text/history";
 import type { Curve } from "./curves";
-import { figure } from "./figures";
+import { formatValue } from "./formatValue";
 import classes from "./history.module.css";
 
 /** Width of the y-axis labels, in pixels. */
@@ -41,7 +41,7 @@ interface Props {
   readonly curve: Curve;
   /** Unix seconds. */
   readonly times: readonly number[];
-  readonly events: readonly Happening[];
+  readonly events: readonly HistoryEvent[];
   /** Called with the clicked time. */
   readonly onPick: (ms: number) => void;
 }
@@ -80,7 +80,7 @@ export function Chart({ curve: { label, unit, values }, times, events, onPick }:
             values: (chart, at) =>
               labels(at, zone).map((label, index) => (fits(chart, at[index]) ? label : "")),
           },
-          { ...axis, size: AXIS_PX, values: (_, at) => at.map((value) => figure(value, unit)) },
+          { ...axis, size: AXIS_PX, values: (_, at) => at.map((value) => formatValue(value, unit)) },
         ],
         series: [{}, { stroke: line, width: 1.5, points: { show: false } }],
       },
@@ -129,7 +129,7 @@ function Marks({
   to,
   width,
 }: {
-  events: readonly Happening[];
+  events: readonly HistoryEvent[];
   from: number;
   to: number;
   width: number;
@@ -140,7 +140,7 @@ function Marks({
     const left = at(event.at_ms);
     return {
       key: `${event.at_ms} ${event.kind} ${event.workflow ?? ""} ${event.part ?? ""}`,
-      title: happened(event),
+      title: describeEvent(event),
       left,
       lasts: at(event.until_ms ?? to * 1000) - left,
     };

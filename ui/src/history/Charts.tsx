@@ -1,11 +1,11 @@
 import { SimpleGrid, Text } from "@mantine/core";
 import { useMemo } from "react";
-import type { Happening, History } from "../api/history";
+import type { HistoryEvent, History } from "../api/history";
 import { useNameOf } from "../app/names";
 import { historyText } from "../text/history";
 import { Chart } from "./Chart";
 import { curvesOf, knownSteps, SINKS_MAX, timesOf } from "./curves";
-import { Steps } from "./Steps";
+import { ChartTable } from "./ChartTable";
 
 const text = historyText.charts;
 
@@ -16,7 +16,7 @@ export function Charts({
   onPick,
 }: {
   history: History;
-  events: readonly Happening[];
+  events: readonly HistoryEvent[];
   onPick: (ms: number) => void;
 }) {
   const nameOf = useNameOf();
@@ -52,7 +52,7 @@ export function Charts({
           {said.join(" ")}
         </Text>
       )}
-      <Steps times={times} curves={curves} />
+      <ChartTable times={times} curves={curves} />
     </>
   );
 }

@@ -1,13 +1,13 @@
 import { Button, Text, UnstyledButton } from "@mantine/core";
 import { useState } from "react";
-import type { Happening, Told } from "../api/history";
+import type { HistoryEvent, TimelineResponse } from "../api/history";
 import { useByNow, useZone } from "../app/clock";
 import { useNameOf, type NameOf } from "../app/names";
 import { count } from "../format/numbers";
 import { absolute } from "../format/time";
-import { LinkAnchor } from "../parts/LinkAnchor";
-import { Said } from "../parts/Said";
-import { happened, historyText, LOOKS, over } from "../text/history";
+import { LinkAnchor } from "../components/LinkAnchor";
+import { ServerMessage } from "../components/ServerMessage";
+import { describeEvent, historyText, EVENT_STYLES, describeEnd } from "../text/history";
 import classes from "./history.module.css";
 
 const text = historyText;
@@ -21,8 +21,8 @@ export function Timeline({
   nodes,
   onPick,
 }: {
-  events: readonly Happening[];
-  nodes: Told["nodes"];
+  events: readonly HistoryEvent[];
+  nodes: TimelineResponse["nodes"];
   onPick: (ms: number) => void;
 }) {
   const [isWhole, setWhole] = useState(false);
@@ -42,8 +42,8 @@ export function Timeline({
       <ol className={classes["events"]} aria-label={text.title} data-testid="timeline">
         {shown.map((event) => {
           const time = absolute(event.at_ms, zone);
-          const look = LOOKS[event.kind];
-          const end = over(event, brief);
+          const look = EVENT_STYLES[event.kind];
+          const end = describeEnd(event, brief);
           return (
             <li
               key={`${event.at_ms} ${event.kind} ${event.workflow ?? ""} ${event.part ?? ""} ${event.node ?? ""}`}
@@ -63,7 +63,7 @@ export function Timeline({
                 {look.shape}
               </span>
               <span>
-                <Happened event={event} nameOf={nameOf} /> <Changed event={event} />
+                <EventText event={event} nameOf={nameOf} /> <Changed event={event} />
                 {end && (
                   <span className={classes["over"]} data-over>
                     <span aria-hidden>✓</span> {end}
@@ -89,11 +89,11 @@ export function Timeline({
 }
 
 /** An event's description. Ongoing events show their duration so far. */
-function Happened({ event, nameOf }: { event: Happening; nameOf: NameOf }) {
-  return <Said>{useByNow((now) => happened(event, nameOf, now))}</Said>;
+function EventText({ event, nameOf }: { event: HistoryEvent; nameOf: NameOf }) {
+  return <ServerMessage>{useByNow((now) => describeEvent(event, nameOf, now))}</ServerMessage>;
 }
 
-function Changed({ event: { kind, workflow, version } }: { event: Happening }) {
+function Changed({ event: { kind, workflow, version } }: { event: HistoryEvent }) {
   if (kind !== "workflow_published" || !workflow || version == null || version < 2) return null;
   return (
     <LinkAnchor

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import type { History } from "../api/history";
-import { begun, curvesOf, rates, timesOf } from "./curves";
+import { trimLeadingGap, curvesOf, rates, timesOf } from "./curves";
 
 const zeros = [0, 0, null, 0];
 const series = {
@@ -30,10 +30,10 @@ test("counts become rates, the last step by what has passed of it, and what nobo
 test("the time before anything was known is left out, but for a little", () => {
   const late = (values: (number | null)[]) => [...Array<null>(100).fill(null), ...values];
   const whole = Object.fromEntries(Object.entries(series).map(([name, values]) => [name, late(values)]));
-  const shown = begun({ ...history, whole: whole as typeof series, sinks: {} });
+  const shown = trimLeadingGap({ ...history, whole: whole as typeof series, sinks: {} });
   expect(shown.whole.taken).toHaveLength(30);
   expect(shown.from_ms).toBe(60_000 + 74 * 60_000);
-  expect(begun(history)).toBe(history);
+  expect(trimLeadingGap(history)).toBe(history);
 });
 
 test("what never happened has no chart, and is said in words", () => {

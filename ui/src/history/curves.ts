@@ -29,7 +29,7 @@ export function timesOf({ from_ms: fromMs, step_ms: stepMs, whole }: History): n
 const STEPS_MIN = 30;
 
 /** Trims the range before the first data point, so that a new workflow does not show an empty month. */
-export function begun(history: History): History {
+export function trimLeadingGap(history: History): History {
   const known = history.whole.taken.findIndex((value) => value !== null);
   const steps = history.whole.taken.length;
   const skipped = Math.min(known, steps - STEPS_MIN);

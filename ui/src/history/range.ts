@@ -1,7 +1,7 @@
 import { RANGES, type Range } from "../api/history";
 
 /** The history state in the URL. */
-export interface PastSearch {
+export interface HistorySearch {
   /** The time range. */
   range?: Range;
   /** The selected instant, in Unix milliseconds. */
@@ -11,7 +11,7 @@ export interface PastSearch {
 const isRange = (value: unknown): value is Range => typeof value === "string" && value in RANGES;
 
 /** Parses the history state from the URL, ignoring invalid values. */
-export function pastSearch(search: Record<string, unknown>): PastSearch {
+export function historySearch(search: Record<string, unknown>): HistorySearch {
   const at = Number(search["at"]);
   return {
     ...(isRange(search["range"]) ? { range: search["range"] } : {}),

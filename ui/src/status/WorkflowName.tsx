@@ -1,14 +1,14 @@
 import { Group } from "@mantine/core";
 import { memo } from "react";
-import { LinkAnchor } from "../parts/LinkAnchor";
-import { StandingBadge } from "./StandingBadge";
-import type { Standing } from "./states";
+import { LinkAnchor } from "../components/LinkAnchor";
+import { HealthBadge } from "./HealthBadge";
+import type { Health } from "./states";
 
 /** A workflow's status badge and link. */
-export const WorkflowName = memo(function WorkflowName({ id, standing }: { id: string; standing: Standing }) {
+export const WorkflowName = memo(function WorkflowName({ id, health }: { id: string; health: Health }) {
   return (
     <Group gap="xs" data-workflow={id}>
-      <StandingBadge standing={standing} />
+      <HealthBadge health={health} />
       <LinkAnchor
         to="/workflows/$id"
         params={{ id }}

@@ -1,7 +1,7 @@
 import { blockedSinks, type Status } from "./states";
 
 /** An error that blocks a workflow, and its location. */
-export interface Cause {
+export interface BlockingError {
   readonly at: "source" | "sink" | "workflow";
   /** The ID of the source or sink. */
   readonly id: string;
@@ -15,7 +15,7 @@ export interface Cause {
   readonly times?: number;
 }
 
-interface Trouble {
+interface ComponentStatus {
   readonly id: string;
   readonly blocked?: string | null;
   readonly blocked_since_ms?: number;
@@ -23,7 +23,7 @@ interface Trouble {
   readonly failures?: number;
 }
 
-function of(at: Cause["at"], trouble: Trouble): Cause {
+function of(at: BlockingError["at"], trouble: ComponentStatus): BlockingError {
   const { id, blocked, blocked_since_ms: since, blocked_latest_ms: latest, failures } = trouble;
   return {
     at,
@@ -36,7 +36,7 @@ function of(at: Cause["at"], trouble: Trouble): Cause {
 }
 
 /** Lists the errors that block a workflow. The source comes first, since everything depends on it. */
-export function causes(status: Status): Cause[] {
+export function causes(status: Status): BlockingError[] {
   const { source, state, workflow: id } = status;
   if (state === "failed") {
     // A workflow that never started has no epoch.

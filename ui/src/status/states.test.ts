@@ -1,9 +1,9 @@
 import { expect, test } from "vitest";
-import { LOOKS } from "./states";
-import { WORDS } from "./verdict";
+import { HEALTH_STYLES } from "./states";
+import { HEALTH_LABELS } from "./summary";
 
 test("D18: no state is told by its colour alone: each has a shape and a word of its own", () => {
-  const looks = Object.values(LOOKS);
+  const looks = Object.values(HEALTH_STYLES);
   expect(new Set(looks.map((look) => look.shape)).size).toBe(looks.length);
-  expect(new Set(Object.values(WORDS)).size).toBe(looks.length);
+  expect(new Set(Object.values(HEALTH_LABELS)).size).toBe(looks.length);
 });

@@ -7,7 +7,7 @@ export type State = Schemas["WorkflowState"];
  * A workflow's health as shown to users. It always has a color, a shape and a label, and is never conveyed by
  * color alone.
  */
-export type Standing =
+export type Health =
   | "running"
   | "idle"
   | "waiting"
@@ -20,7 +20,7 @@ export type Standing =
   | "completed"
   | "unknown";
 
-export interface Look {
+export interface HealthStyle {
   /** A single character. Screen readers announce the label instead. */
   readonly shape: string;
   /** A theme color. */
@@ -32,7 +32,7 @@ export interface Look {
 }
 
 /** The appearance of every state. */
-export const LOOKS: Readonly<Record<Standing, Look>> = {
+export const HEALTH_STYLES: Readonly<Record<Health, HealthStyle>> = {
   failed: { shape: "✕", color: "red", filled: true, urgency: 9 },
   stalled: { shape: "◆", color: "red", filled: false, urgency: 8 },
   unknown: { shape: "?", color: "gray", filled: false, urgency: 7 },
@@ -56,7 +56,7 @@ export const IDLE_MS = 60_000;
 export const RETRY_MS = 5_000;
 
 /** The input for determining a workflow's health. */
-export interface Seen {
+export interface HealthInput {
   /** Whether the workflow is enabled. */
   readonly active: boolean;
   readonly status: Status | null | undefined;
@@ -77,12 +77,12 @@ export function waitingMessages(status: Status): number | undefined {
 }
 
 /** Whether a failure counts as retrying or stalled, based on its duration. */
-export function troubled(sinceMs: number | undefined, nowMs: number): Standing {
+export function failureHealth(sinceMs: number | undefined, nowMs: number): Health {
   return sinceMs !== undefined && nowMs - sinceMs < RETRY_MS ? "retrying" : "stalled";
 }
 
 /** Determines a workflow's health. */
-export function standing({ active, status, nowMs }: Seen): Standing {
+export function healthOf({ active, status, nowMs }: HealthInput): Health {
   if (!status) return active ? "waiting" : "stopped";
   if (status.state === "failed") return "failed";
   if (status.state === "stopped") return active ? "waiting" : "stopped";
@@ -93,10 +93,10 @@ export function standing({ active, status, nowMs }: Seen): Standing {
   const blocked = blockedSinks(status);
   if (blocked.length > 0 && blocked.length === status.sinks.length) {
     const since = blocked.map((sink) => sink.blocked_since_ms ?? 0);
-    return troubled(Math.max(...since), nowMs);
+    return failureHealth(Math.max(...since), nowMs);
   }
   // If the source is failing, nothing is ingested, even if messages are still in flight.
-  if (source?.blocked != null) return troubled(source.blocked_since_ms, nowMs);
+  if (source?.blocked != null) return failureHealth(source.blocked_since_ms, nowMs);
   if (blocked.length > 0) return "retrying";
   if (status.state === "probing") return status.reason ? "retrying" : "starting";
   if (status.state === "draining") return "starting";

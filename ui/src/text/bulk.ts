@@ -1,4 +1,4 @@
-import type { Kind } from "../api/lists";
+import type { ResourceKind } from "../api/lists";
 import { grouped, plural } from "../format/numbers";
 
 /** An action's button label and its in-progress form. */
@@ -7,7 +7,11 @@ export interface Verb {
   readonly doing: string;
 }
 
-const ONE: Readonly<Record<Kind, string>> = { workflows: "workflow", sources: "source", sinks: "sink" };
+const ONE: Readonly<Record<ResourceKind, string>> = {
+  workflows: "workflow",
+  sources: "source",
+  sinks: "sink",
+};
 
 /** Maximum number of names listed; the rest are counted. */
 const NAMED = 5;
@@ -22,14 +26,14 @@ export const bulkText = {
     tag: { do: "Update tags", doing: "Updating tags for" },
   },
   all: (n: number, matching: boolean) => `Select all ${grouped(n)}${matching ? " matching" : ""}`,
-  title: (verb: Verb, n: number, kind: Kind) => `${verb.do} ${plural(n, ONE[kind])}?`,
-  tagsOf: (n: number, kind: Kind) => `Tags for ${plural(n, ONE[kind])}`,
+  title: (verb: Verb, n: number, kind: ResourceKind) => `${verb.do} ${plural(n, ONE[kind])}?`,
+  tagsOf: (n: number, kind: ResourceKind) => `Tags for ${plural(n, ONE[kind])}`,
   /** The first few names, followed by a count of the rest. */
   names: (ids: readonly string[]) => {
     const shown = ids.slice(0, NAMED).join(", ");
     return ids.length > NAMED ? `${shown} and ${grouped(ids.length - NAMED)} more` : shown;
   },
-  running: (verb: Verb, n: number, of: number, kind: Kind) =>
+  running: (verb: Verb, n: number, of: number, kind: ResourceKind) =>
     `${verb.doing} ${plural(of, ONE[kind])}: ${grouped(n)} processed`,
   progress: "Progress",
   report: (verb: Verb, done: number, skipped: number, failed: number, untouched: number) =>

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { happened, over } from "./history";
+import { describeEvent, describeEnd } from "./history";
 
 const outage = {
   at_ms: 0,
@@ -13,25 +13,25 @@ const outage = {
 
 test("an outage is one sentence: who, how long, why, and how much waited", () => {
   const nameOf = () => "Orders DB";
-  expect(happened(outage, nameOf)).toBe(
+  expect(describeEvent(outage, nameOf)).toBe(
     "Sink Orders DB in orders: Unreachable for 29 min. Connection refused. Peak backlog: 18.2 k messages.",
   );
-  expect(happened({ ...outage, until_ms: null, workflow: "", workflows: 12 }, nameOf, 60_000)).toContain(
+  expect(describeEvent({ ...outage, until_ms: null, workflow: "", workflows: 12 }, nameOf, 60_000)).toContain(
     "in 12 workflows: Unreachable for 1 min 0 s (ongoing).",
   );
 });
 
 test("a restart and a takeover say who", () => {
   const away = { at_ms: 0, until_ms: 137_000, kind: "node_away", node: "n2", text: "killed" } as const;
-  expect(happened(away)).toBe("Node n2 down for 2 min 17 s: killed");
+  expect(describeEvent(away)).toBe("Node n2 down for 2 min 17 s: killed");
   const over = { at_ms: 0, kind: "workflow_taken_over", workflow: "orders", node: "n1", from: "n2" } as const;
-  expect(happened(over)).toBe("orders failed over from n2 to n1");
+  expect(describeEvent(over)).toBe("orders failed over from n2 to n1");
 });
 
 test("what is over says since when, and what lasts or was a moment does not", () => {
   const time = (ms: number) => `${ms / 1000}`;
-  expect(over(outage, time)).toBe("Resolved at 1744");
-  expect(over({ ...outage, kind: "node_away" }, time)).toBe("Back online at 1744");
-  expect(over({ ...outage, until_ms: null }, time)).toBeUndefined();
-  expect(over({ ...outage, until_ms: 0 }, time)).toBeUndefined();
+  expect(describeEnd(outage, time)).toBe("Resolved at 1744");
+  expect(describeEnd({ ...outage, kind: "node_away" }, time)).toBe("Back online at 1744");
+  expect(describeEnd({ ...outage, until_ms: null }, time)).toBeUndefined();
+  expect(describeEnd({ ...outage, until_ms: 0 }, time)).toBeUndefined();
 });

@@ -1,11 +1,11 @@
-import type { Happening } from "../api/history";
+import type { HistoryEvent } from "../api/history";
 import { plural } from "../format/numbers";
 import { span } from "../format/time";
 
-type Kind = Happening["kind"];
+type Kind = HistoryEvent["kind"];
 
 /** The icon and color of each event kind. The text next to it conveys the same information. */
-export const LOOKS: Readonly<Record<Kind, { readonly shape: string; readonly color: string }>> = {
+export const EVENT_STYLES: Readonly<Record<Kind, { readonly shape: string; readonly color: string }>> = {
   node_started: { shape: "◌", color: "blue" },
   node_away: { shape: "◆", color: "red" },
   workflow_started: { shape: "●", color: "teal" },
@@ -32,8 +32,8 @@ const asSentence = (error: string) =>
   error.replace(/^[a-z](?=[a-z]* )/, (first) => first.toUpperCase()).replace(/(?<![.?!])$/, ".");
 
 /** Describes an event in one line. */
-export function happened(
-  event: Happening,
+export function describeEvent(
+  event: HistoryEvent,
   nameOf: (at: string, id: string) => string = asIs,
   nowMs?: number,
 ): string {
@@ -89,7 +89,10 @@ export function happened(
 }
 
 /** When an event ended, or `undefined` if it was instantaneous or is ongoing. */
-export function over({ kind, at_ms: from, until_ms: until }: Happening, time: (ms: number) => string) {
+export function describeEnd(
+  { kind, at_ms: from, until_ms: until }: HistoryEvent,
+  time: (ms: number) => string,
+) {
   if (until == null || until === from) return undefined;
   // An alert resolves one minute after its cause clears.
   const what = kind === "node_away" ? "Back online" : kind === "alert" ? "Alert resolved" : "Resolved";

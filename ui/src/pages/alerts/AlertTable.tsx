@@ -2,12 +2,12 @@ import { Badge, Button, Group, Menu, Text } from "@mantine/core";
 import { useMutation, useQueryClient } from "@tanstack/react-query";
 import { alertsQuery, silence, unsilence, type Alert } from "../../api/alerts";
 import { useNow } from "../../app/clock";
-import { useMay } from "../../app/session";
-import { Failure } from "../../parts/Failure";
-import { LinkAnchor } from "../../parts/LinkAnchor";
-import { Said } from "../../parts/Said";
-import { StackTable, type Column } from "../../parts/StackTable";
-import { Ago, At } from "../../parts/Time";
+import { useCan } from "../../app/session";
+import { ErrorAlert } from "../../components/ErrorAlert";
+import { LinkAnchor } from "../../components/LinkAnchor";
+import { ServerMessage } from "../../components/ServerMessage";
+import { StackTable, type Column } from "../../components/StackTable";
+import { Ago, At } from "../../components/Time";
 import { alertsText as words } from "../../text/alerts";
 
 /** Node-level alert kinds. All others refer to a workflow. */
@@ -15,7 +15,7 @@ const OF_NODES: readonly Alert["kind"][] = ["disk", "quota", "node_gone", "certi
 
 export function AlertTable({ alerts }: { alerts: readonly Alert[] }) {
   const client = useQueryClient();
-  const may = useMay();
+  const may = useCan();
   const change = useMutation({
     mutationFn: ({ id, time }: { id: string; time?: string }) =>
       time === undefined ? unsilence(id) : silence(id, time),
@@ -54,7 +54,7 @@ export function AlertTable({ alerts }: { alerts: readonly Alert[] }) {
   return (
     <>
       <StackTable label={words.title} rows={alerts} columns={columns} rowKey={(alert) => alert.id} />
-      {change.error && <Failure error={change.error} />}
+      {change.error && <ErrorAlert error={change.error} />}
     </>
   );
 }
@@ -63,12 +63,12 @@ function What({ alert }: { alert: Alert }) {
   if (OF_NODES.includes(alert.kind))
     return (
       <LinkAnchor to="/cluster">
-        <Said>{alert.text}</Said>
+        <ServerMessage>{alert.text}</ServerMessage>
       </LinkAnchor>
     );
   return (
     <LinkAnchor to="/workflows/$id" params={{ id: alert.subject }}>
-      <Said>{alert.text}</Said>
+      <ServerMessage>{alert.text}</ServerMessage>
     </LinkAnchor>
   );
 }

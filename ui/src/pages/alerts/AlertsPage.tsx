@@ -1,11 +1,11 @@
 import { useQuery } from "@tanstack/react-query";
 import { alertsQuery } from "../../api/alerts";
-import { Empty } from "../../parts/Empty";
-import { Loaded } from "../../parts/Loaded";
-import { Page } from "../../parts/Page";
+import { Empty } from "../../components/Empty";
+import { Loaded } from "../../components/Loaded";
+import { Page } from "../../components/Page";
 import { alertsText } from "../../text/alerts";
 import { AlertTable } from "./AlertTable";
-import { Notices } from "./Notices";
+import { NotificationHistory } from "./NotificationHistory";
 
 /** Active alerts and notification history. */
 export function AlertsPage() {
@@ -21,7 +21,7 @@ export function AlertsPage() {
           )
         }
       </Loaded>
-      <Notices />
+      <NotificationHistory />
     </Page>
   );
 }

@@ -4,13 +4,13 @@ import { useInfiniteQuery } from "@tanstack/react-query";
 import { useNavigate, useSearch } from "@tanstack/react-router";
 import { stringify } from "lossless-json";
 import { auditQuery } from "../../api/audit";
-import { useMay } from "../../app/session";
+import { useCan } from "../../app/session";
 import { grouped } from "../../format/numbers";
-import { Empty } from "../../parts/Empty";
-import { Failure } from "../../parts/Failure";
-import { Loading } from "../../parts/Loaded";
-import { Page } from "../../parts/Page";
-import { saveFile } from "../../parts/saveFile";
+import { Empty } from "../../components/Empty";
+import { ErrorAlert } from "../../components/ErrorAlert";
+import { Loading } from "../../components/Loaded";
+import { Page } from "../../components/Page";
+import { saveFile } from "../../components/saveFile";
 import { audit as words } from "../../text/audit";
 import { text } from "../../text/en";
 import { Entries } from "./Entries";
@@ -19,7 +19,7 @@ import { filterOf, type AuditSearch } from "./search";
 
 /** The audit log, newest first. */
 export function AuditPage() {
-  const may = useMay();
+  const may = useCan();
   if (may("listAudit")) return <Journal />;
   return (
     <Page title={words.title}>
@@ -54,7 +54,7 @@ function Journal() {
       }
     >
       <Filter key={JSON.stringify(search)} search={search} go={go} />
-      {query.error && <Failure error={query.error} retry={() => void query.refetch()} />}
+      {query.error && <ErrorAlert error={query.error} retry={() => void query.refetch()} />}
       {query.isPending ? (
         <Loading />
       ) : entries.length > 0 ? (

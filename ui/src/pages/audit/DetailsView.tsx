@@ -1,8 +1,8 @@
 import { Code, Stack, Text } from "@mantine/core";
-import type { Change } from "../../format/changes";
+import type { JsonChange } from "../../format/changes";
 import { bytes } from "../../format/numbers";
-import { Facts } from "../../parts/Facts";
-import { StackTable, type Column } from "../../parts/StackTable";
+import { Facts } from "../../components/Facts";
+import { StackTable, type Column } from "../../components/StackTable";
 import { audit as words } from "../../text/audit";
 import type { Details } from "./changes";
 
@@ -21,18 +21,18 @@ function Value({ json, sign }: { json: string | undefined; sign: string }) {
   );
 }
 
-const POINTER: Column<Change> = {
+const POINTER: Column<JsonChange> = {
   key: "pointer",
   label: words.pointer,
   cell: (change) =>
     change.pointer === "" ? words.whole : <Code style={{ overflowWrap: "anywhere" }}>{change.pointer}</Code>,
 };
-const WAS: Column<Change> = {
+const WAS: Column<JsonChange> = {
   key: "was",
   label: words.was,
   cell: (change) => <Value json={change.was} sign="−" />,
 };
-const IS: Column<Change> = {
+const IS: Column<JsonChange> = {
   key: "is",
   label: words.is,
   cell: (change) => <Value json={change.is} sign="+" />,

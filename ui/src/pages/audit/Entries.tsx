@@ -1,9 +1,9 @@
 import { Button, Text } from "@mantine/core";
 import { useState } from "react";
 import type { AuditEntry } from "../../api/audit";
-import { LinkAnchor } from "../../parts/LinkAnchor";
-import { StackTable, type Column } from "../../parts/StackTable";
-import { At } from "../../parts/Time";
+import { LinkAnchor } from "../../components/LinkAnchor";
+import { StackTable, type Column } from "../../components/StackTable";
+import { At } from "../../components/Time";
 import { audit as words } from "../../text/audit";
 import { detailsOf } from "./changes";
 import { DetailsView } from "./DetailsView";

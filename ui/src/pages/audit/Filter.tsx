@@ -1,7 +1,7 @@
 import { Button, Group, TextInput } from "@mantine/core";
 import { useState } from "react";
 import { useZone } from "../../app/clock";
-import { givenTime } from "../../format/givenTime";
+import { parseTime } from "../../format/parseTime";
 import { absolute, type Zone } from "../../format/time";
 import { audit as words } from "../../text/audit";
 import { text } from "../../text/en";
@@ -30,7 +30,7 @@ export function Filter({ search, go }: { search: AuditSearch; go: (search: Audit
     for (const name of TEXTS) if (typed[name].trim() !== "") next[name] = typed[name].trim();
     for (const name of TIMES) {
       if (typed[name].trim() === "") continue;
-      const ms = givenTime(typed[name], zone);
+      const ms = parseTime(typed[name], zone);
       if (ms === undefined) bad.push(name);
       else next[name] = ms;
     }

@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { auditPage } from "../../api/audit";
 import { changes } from "../../format/changes";
 import { detailsOf } from "./changes";
-import { givenTime } from "../../format/givenTime";
+import { parseTime } from "../../format/parseTime";
 import { auditSearch } from "./search";
 
 const PAGE =
@@ -52,12 +52,12 @@ test("times are taken as RFC 3339, as pages show them, and as seconds since 1970
     String(at),
     "2026-11-25 03:04:05",
   ]) {
-    expect([text, givenTime(text, "UTC")]).toEqual([text, at]);
+    expect([text, parseTime(text, "UTC")]).toEqual([text, at]);
   }
-  expect(givenTime("2026-11-25", "UTC")).toBe(Date.UTC(2026, 10, 25));
-  expect(givenTime("2026-11-25", "local")).toBe(new Date(2026, 10, 25).getTime());
+  expect(parseTime("2026-11-25", "UTC")).toBe(Date.UTC(2026, 10, 25));
+  expect(parseTime("2026-11-25", "local")).toBe(new Date(2026, 10, 25).getTime());
   for (const text of ["yesterday", "2026-02-30", "2026-11-25 25:00", ""])
-    expect([text, givenTime(text, "UTC")]).toEqual([text, undefined]);
+    expect([text, parseTime(text, "UTC")]).toEqual([text, undefined]);
 });
 
 test("an address is taken over as far as it makes sense", () => {

@@ -1,8 +1,8 @@
-import { changes, members, written, type Change } from "../../format/changes";
+import { changes, members, written, type JsonChange } from "../../format/changes";
 
 /** An entry's details: changed fields and everything else. */
 export interface Details {
-  readonly changed: readonly Change[];
+  readonly changed: readonly JsonChange[];
   readonly hasBefore: boolean;
   readonly hasAfter: boolean;
   readonly others: readonly (readonly [string, string])[];

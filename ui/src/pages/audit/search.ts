@@ -1,5 +1,5 @@
 import type { AuditFilter } from "../../api/audit";
-import { said } from "../../app/address";
+import { stringParam } from "../../app/searchParams";
 
 /** The page's URL state. Times are Unix milliseconds. */
 export interface AuditSearch {
@@ -18,10 +18,10 @@ export function auditSearch(search: Record<string, unknown>): AuditSearch {
     return typeof ms === "number" && Number.isSafeInteger(ms) && ms >= 0 ? { [name]: ms } : {};
   };
   return {
-    ...said(search, "user"),
-    ...said(search, "action"),
-    ...said(search, "kind"),
-    ...said(search, "id"),
+    ...stringParam(search, "user"),
+    ...stringParam(search, "action"),
+    ...stringParam(search, "kind"),
+    ...stringParam(search, "id"),
     ...time("from"),
     ...time("until"),
   };

@@ -5,14 +5,14 @@ import { useMutation, useQueryClient } from "@tanstack/react-query";
 import { useState } from "react";
 import { declareLost, type Backlog } from "../../api/cluster";
 import { grouped } from "../../format/numbers";
-import { Confirm } from "../../parts/Confirm";
-import { Empty } from "../../parts/Empty";
-import { ActionButton } from "../../parts/Action";
-import { LinkAnchor } from "../../parts/LinkAnchor";
-import { StackTable, type Column } from "../../parts/StackTable";
-import { Ago } from "../../parts/Time";
+import { Confirm } from "../../components/Confirm";
+import { Empty } from "../../components/Empty";
+import { ActionButton } from "../../components/Action";
+import { LinkAnchor } from "../../components/LinkAnchor";
+import { StackTable, type Column } from "../../components/StackTable";
+import { Ago } from "../../components/Time";
 import { cluster as words } from "../../text/cluster";
-import { byNeed, messagesOf, standingOf } from "./words";
+import { byUrgency, messagesOf, backlogStateOf } from "./status";
 
 const LOOKS = {
   stranded: { color: "red", shape: "◆" },
@@ -21,11 +21,11 @@ const LOOKS = {
 } as const;
 
 function Standing({ backlog }: { backlog: Backlog }) {
-  const standing = standingOf(backlog);
-  const { color, shape } = LOOKS[standing];
+  const health = backlogStateOf(backlog);
+  const { color, shape } = LOOKS[health];
   return (
     <Badge variant="outline" tt="none" color={color} leftSection={<span aria-hidden>{shape}</span>}>
-      {words[standing]}
+      {words[health]}
     </Badge>
   );
 }
@@ -34,7 +34,7 @@ function Standing({ backlog }: { backlog: Backlog }) {
 export function Backlogs({ backlogs }: { backlogs: readonly Backlog[] }) {
   const [losing, setLosing] = useState<Backlog>();
   if (backlogs.length === 0) return <Empty title={words.noBacklogs}>{words.noBacklogsHint}</Empty>;
-  const stranded = backlogs.filter((backlog) => standingOf(backlog) === "stranded");
+  const stranded = backlogs.filter((backlog) => backlogStateOf(backlog) === "stranded");
   const columns: Column<Backlog>[] = [
     {
       key: "workflow",
@@ -60,7 +60,7 @@ export function Backlogs({ backlogs }: { backlogs: readonly Backlog[] }) {
       quiet: true,
       end: true,
       cell: (backlog) =>
-        standingOf(backlog) === "stranded" && (
+        backlogStateOf(backlog) === "stranded" && (
           <ActionButton
             operation="declareLost"
             role="Administrator"
@@ -88,17 +88,17 @@ export function Backlogs({ backlogs }: { backlogs: readonly Backlog[] }) {
       )}
       <StackTable
         label={words.backlogs}
-        rows={byNeed(backlogs)}
+        rows={byUrgency(backlogs)}
         columns={columns}
         rowKey={(backlog) => `${backlog.node} ${backlog.workflow} ${backlog.stream}`}
       />
-      {losing && <Lose backlog={losing} onClose={() => setLosing(undefined)} />}
+      {losing && <DeclareLostDialog backlog={losing} onClose={() => setLosing(undefined)} />}
     </>
   );
 }
 
 /** Requires a reason and the workflow's name, because declaring a stream lost is irreversible. */
-function Lose({ backlog, onClose }: { backlog: Backlog; onClose: () => void }) {
+function DeclareLostDialog({ backlog, onClose }: { backlog: Backlog; onClose: () => void }) {
   const client = useQueryClient();
   const [reason, setReason] = useState("");
   const [isMissing, setMissing] = useState(false);

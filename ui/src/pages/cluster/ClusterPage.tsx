@@ -5,23 +5,23 @@ import type { ReactNode } from "react";
 import { backlogsQuery, clusterQuery, workersQuery, type Cluster } from "../../api/cluster";
 import { useNow } from "../../app/clock";
 import { span } from "../../format/time";
-import { Loaded } from "../../parts/Loaded";
-import { Page } from "../../parts/Page";
+import { Loaded } from "../../components/Loaded";
+import { Page } from "../../components/Page";
 import { cluster as words } from "../../text/cluster";
 import { Backlogs } from "./Backlogs";
 import { Leases } from "./Leases";
 import { Nodes } from "./Nodes";
-import { PastOfNodes } from "./PastOfNodes";
-import { useSilent } from "./useSilent";
+import { NodeHistory } from "./NodeHistory";
+import { useUnresponsive } from "./useUnresponsive";
 import { Workers } from "./Workers";
-import { quorum } from "./words";
+import { quorum } from "./status";
 
 /** Cluster nodes, their leases and backlogs, and the remaining fault tolerance. */
 export function ClusterPage() {
   const cluster = useQuery(clusterQuery);
   const workers = useQuery(workersQuery);
   const backlogs = useQuery(backlogsQuery);
-  const isSilent = useSilent(cluster.dataUpdatedAt);
+  const isSilent = useUnresponsive(cluster.dataUpdatedAt);
   // The page reports the error once, instead of in every section.
   const quiet = <T,>(query: T & { data: unknown; error: unknown }): T =>
     isSilent && query.data !== undefined ? { ...query, error: null } : query;
@@ -42,7 +42,7 @@ export function ClusterPage() {
               <Section title={words.nodes}>
                 <Nodes cluster={found} heardAtMs={cluster.dataUpdatedAt} backlogs={backlogs.data?.data} />
               </Section>
-              <PastOfNodes members={found.members} />
+              <NodeHistory members={found.members} />
             </>
           )}
         </Loaded>

@@ -3,11 +3,11 @@ import { useQuery, type UseQueryResult } from "@tanstack/react-query";
 import { useNavigate, useSearch } from "@tanstack/react-router";
 import { leasesQuery } from "../../api/cluster";
 import type { Schemas } from "../../api/client";
-import { Empty } from "../../parts/Empty";
-import { LinkAnchor } from "../../parts/LinkAnchor";
-import { Loaded } from "../../parts/Loaded";
-import { StackTable, type Column } from "../../parts/StackTable";
-import { At } from "../../parts/Time";
+import { Empty } from "../../components/Empty";
+import { LinkAnchor } from "../../components/LinkAnchor";
+import { Loaded } from "../../components/Loaded";
+import { StackTable, type Column } from "../../components/StackTable";
+import { At } from "../../components/Time";
 import { cluster as words } from "../../text/cluster";
 
 type Workflow = Schemas["WorkflowView"];

@@ -2,15 +2,15 @@ import { Badge, Group, Text } from "@mantine/core";
 import { notifications } from "@mantine/notifications";
 import { useMutation, useQueryClient } from "@tanstack/react-query";
 import { useState } from "react";
-import { lead, removeNode, type Backlog, type Cluster, type Member } from "../../api/cluster";
-import { Confirm } from "../../parts/Confirm";
-import { Empty } from "../../parts/Empty";
-import { ActionButton } from "../../parts/Action";
-import { StackTable, type Column } from "../../parts/StackTable";
-import { Ago } from "../../parts/Time";
+import { transferLeadership, removeNode, type Backlog, type Cluster, type Member } from "../../api/cluster";
+import { Confirm } from "../../components/Confirm";
+import { Empty } from "../../components/Empty";
+import { ActionButton } from "../../components/Action";
+import { StackTable, type Column } from "../../components/StackTable";
+import { Ago } from "../../components/Time";
 import { cluster as words } from "../../text/cluster";
-import { Room } from "./Room";
-import { isGroup, messagesOf } from "./words";
+import { DiskSpace } from "./DiskSpace";
+import { hostsStore, messagesOf } from "./status";
 
 interface Props {
   cluster: Cluster;
@@ -19,13 +19,13 @@ interface Props {
   backlogs: readonly Backlog[] | undefined;
 }
 
-type Asked = { member: Member; what: "lead" | "remove" };
+type PendingAction = { member: Member; what: "lead" | "remove" };
 
 const ROLE_COLORS: Readonly<Record<string, string>> = { leader: "teal", candidate: "yellow" };
 
 /** Cluster members and their administrative actions. */
 export function Nodes({ cluster, heardAtMs, backlogs }: Props) {
-  const [asked, setAsked] = useState<Asked>();
+  const [asked, setAsked] = useState<PendingAction>();
   if (cluster.members.length === 0) return <Empty title={words.noNodes} />;
   const columns: Column<Member>[] = [
     {
@@ -52,7 +52,7 @@ export function Nodes({ cluster, heardAtMs, backlogs }: Props) {
           <Badge variant="outline" tt="none" color={ROLE_COLORS[member.role] ?? "gray"}>
             {member.role}
           </Badge>
-          {isGroup(cluster) && (
+          {hostsStore(cluster) && (
             <Text span size="xs" c="dimmed">
               {member.voter ? words.voter : words.noVoter}
             </Text>
@@ -65,7 +65,7 @@ export function Nodes({ cluster, heardAtMs, backlogs }: Props) {
       label: words.heard,
       cell: (member) => <Ago ms={member.heard_ms_ago == null ? null : heardAtMs - member.heard_ms_ago} />,
     },
-    { key: "disk", label: words.disk, width: 190, cell: (member) => <Room disk={member.disk} /> },
+    { key: "disk", label: words.disk, width: 190, cell: (member) => <DiskSpace disk={member.disk} /> },
     { key: "address", label: words.address, cell: (member) => member.address || "–" },
     { key: "version", label: words.version, cell: (member) => member.version ?? "–" },
   ];
@@ -107,7 +107,7 @@ export function Nodes({ cluster, heardAtMs, backlogs }: Props) {
         label={words.nodes}
         rows={cluster.members}
         // A single node can neither transfer leadership nor be removed.
-        columns={isGroup(cluster) && cluster.members.length > 1 ? [...columns, actions] : columns}
+        columns={hostsStore(cluster) && cluster.members.length > 1 ? [...columns, actions] : columns}
         rowKey={(member) => member.id}
       />
       {asked?.what === "lead" && <Lead member={asked.member} leader={cluster.leader} onClose={close} />}
@@ -130,14 +130,14 @@ function useChange(act: () => Promise<unknown>, done: string, onClose: () => voi
   });
 }
 
-interface Leading {
+interface TransferLeadershipDialog {
   member: Member;
   leader: string | null | undefined;
   onClose: () => void;
 }
 
-function Lead({ member, leader, onClose }: Leading) {
-  const change = useChange(() => lead(member.name), words.leadDone(member.name), onClose);
+function Lead({ member, leader, onClose }: TransferLeadershipDialog) {
+  const change = useChange(() => transferLeadership(member.name), words.leadDone(member.name), onClose);
   return (
     <Confirm
       title={words.leadTitle(member.name)}
@@ -152,14 +152,14 @@ function Lead({ member, leader, onClose }: Leading) {
   );
 }
 
-interface Removing {
+interface RemoveNodeDialog {
   member: Member;
   cluster: Cluster;
   backlogs: readonly Backlog[] | undefined;
   onClose: () => void;
 }
 
-function Remove({ member, cluster, backlogs, onClose }: Removing) {
+function Remove({ member, cluster, backlogs, onClose }: RemoveNodeDialog) {
   const change = useChange(() => removeNode(member.name), words.removeDone(member.name), onClose);
   const holds = (backlogs ?? []).filter(
     (backlog) => backlog.node === member.name && !backlog.barred && backlog.messages !== 0,

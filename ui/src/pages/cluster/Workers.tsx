@@ -3,11 +3,11 @@ import { notifications } from "@mantine/notifications";
 import { useMutation, useQueryClient } from "@tanstack/react-query";
 import { setDraining, type Worker } from "../../api/cluster";
 import { count } from "../../format/numbers";
-import { Empty } from "../../parts/Empty";
-import { Failure } from "../../parts/Failure";
-import { ActionButton } from "../../parts/Action";
-import { StackTable, type Column } from "../../parts/StackTable";
-import { Ago } from "../../parts/Time";
+import { Empty } from "../../components/Empty";
+import { ErrorAlert } from "../../components/ErrorAlert";
+import { ActionButton } from "../../components/Action";
+import { StackTable, type Column } from "../../components/StackTable";
+import { Ago } from "../../components/Time";
 import { cluster as words } from "../../text/cluster";
 
 const LOOKS = {
@@ -83,7 +83,7 @@ export function Workers({ workers }: { workers: readonly Worker[] }) {
   ];
   return (
     <>
-      {change.error && <Failure error={change.error} />}
+      {change.error && <ErrorAlert error={change.error} />}
       <StackTable label={words.workers} rows={workers} columns={columns} rowKey={(worker) => worker.id} />
     </>
   );

@@ -1,9 +1,9 @@
 import { act, renderHook } from "@testing-library/react";
 import { expect, test, vi } from "vitest";
-import { without } from "../../app/address";
+import { without } from "../../app/searchParams";
 import type { Backlog, Cluster, Member } from "../../api/cluster";
-import { SILENT_MS, useSilent } from "./useSilent";
-import { byNeed, messagesOf, quorum } from "./words";
+import { UNRESPONSIVE_MS, useUnresponsive } from "./useUnresponsive";
+import { byUrgency, messagesOf, quorum } from "./status";
 
 const member = (name: string, voter = true): Member => ({
   name,
@@ -58,18 +58,18 @@ test("stranded streams come first", () => {
     backlog("lost", { barred: true, stranded: true }),
     backlog("stranded", { stranded: true }),
   ];
-  expect(byNeed(list).map((each) => each.stream)).toEqual(["stranded", "used", "lost"]);
+  expect(byUrgency(list).map((each) => each.stream)).toEqual(["stranded", "used", "lost"]);
 });
 
 test("a node that does not answer is told within three seconds, and not any more when it answers", () => {
   vi.useFakeTimers();
-  const { result, rerender } = renderHook(({ at }) => useSilent(at), { initialProps: { at: 1 } });
+  const { result, rerender } = renderHook(({ at }) => useUnresponsive(at), { initialProps: { at: 1 } });
   act(() => void vi.advanceTimersByTime(2_400));
   expect(result.current).toBe(false);
   act(() => void vi.advanceTimersByTime(400));
   expect(result.current).toBe(true);
   rerender({ at: 2 });
   expect(result.current).toBe(false);
-  expect(SILENT_MS).toBeLessThan(3_000);
+  expect(UNRESPONSIVE_MS).toBeLessThan(3_000);
   vi.useRealTimers();
 });

@@ -1,8 +1,8 @@
-import { said } from "../../app/address";
-import { pastSearch, type PastSearch } from "../../history/range";
+import { stringParam } from "../../app/searchParams";
+import { historySearch, type HistorySearch } from "../../history/range";
 
 /** The page's URL state. */
-export interface ClusterSearch extends PastSearch {
+export interface ClusterSearch extends HistorySearch {
   /** The leases page number. Omitted for the first page. */
   readonly leases?: number;
   /** The node whose history is shown. Unset means all nodes. */
@@ -14,7 +14,7 @@ export function clusterSearch(search: Record<string, unknown>): ClusterSearch {
   const leases = Number(search["leases"]);
   return {
     ...(Number.isSafeInteger(leases) && leases > 1 ? { leases } : {}),
-    ...said(search, "node"),
-    ...pastSearch(search),
+    ...stringParam(search, "node"),
+    ...historySearch(search),
   };
 }

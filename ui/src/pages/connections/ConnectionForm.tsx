@@ -10,10 +10,10 @@ import { JsonField } from "../../forms/scalars";
 import { forNew, withMember, type Schema } from "../../forms/schema";
 import { newIdOf } from "../../format/connection";
 import { member, scalar, type JsonObject } from "../../format/exact";
-import { Said } from "../../parts/Said";
+import { ServerMessage } from "../../components/ServerMessage";
 import { connectionText as text } from "../../text/connections";
 import { deliveryOf } from "./delivery";
-import { Found, lookedAt } from "./Found";
+import { DetectedSettings, probedField } from "./DetectedSettings";
 import { useReferences } from "./references";
 
 /** The form for a source or sink: name and ID, then the connector's schema fields. */
@@ -37,14 +37,14 @@ export function ConnectionForm({
   const given = connector?.schema as Schema | undefined;
   const asked = useMemo(() => (given && fresh ? forNew(given) : given), [given, fresh]);
   const schema = useReferences(asked, scalar(member(value, "id")));
-  const named = lookedAt(side, value);
-  const note = named === undefined ? undefined : { below: named, says: <Found value={value} /> };
+  const named = probedField(side, value);
+  const note = named === undefined ? undefined : { below: named, says: <DetectedSettings value={value} /> };
   const own = databaseFields(side, connector, value);
   const delivery = deliveryOf(side, connector);
   const form = { root: schema ?? {}, problems, readOnly, note, own };
   const wrong = (pointer: string) => {
     const found = problems.find((problem) => problem.pointer === pointer && !problem.warning);
-    return found && <Said>{found.message}</Said>;
+    return found && <ServerMessage>{found.message}</ServerMessage>;
   };
   const config = {
     label: text.config,

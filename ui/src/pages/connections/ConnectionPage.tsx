@@ -4,17 +4,17 @@ import { useMutation, useQuery, useQueryClient } from "@tanstack/react-query";
 import { useNavigate } from "@tanstack/react-router";
 import { useState } from "react";
 import { connectionQuery, deleteConnection, OPERATIONS, usersQuery, type Side } from "../../api/connections";
-import { useUses } from "../../app/uses";
+import { useConnectionUsage } from "../../app/connectionUsage";
 import { namesOf } from "../../format/connection";
-import { Past } from "../../history/Past";
-import { ActionButton } from "../../parts/Action";
-import { Confirm } from "../../parts/Confirm";
-import { Labels } from "../../parts/labels/Labels";
-import { Loaded } from "../../parts/Loaded";
-import { Page } from "../../parts/Page";
+import { HistoryPanel } from "../../history/HistoryPanel";
+import { ActionButton } from "../../components/Action";
+import { Confirm } from "../../components/Confirm";
+import { Labels } from "../../components/labels/Labels";
+import { Loaded } from "../../components/Loaded";
+import { Page } from "../../components/Page";
 import { connectionText as text } from "../../text/connections";
 import { text as base } from "../../text/en";
-import { Uses } from "./Doing";
+import { Uses } from "./ConnectionStatus";
 import { EditConnection } from "./EditConnection";
 import { SendToSource } from "./SendToSource";
 
@@ -32,14 +32,14 @@ export function ConnectionPage({ side, id }: { side: Side; id: string }) {
       <UsedBy side={side} id={id} />
       <Loaded query={query}>{(held) => <EditConnection side={side} id={id} held={held} />}</Loaded>
       {side === "sources" && query.data && <SendToSource id={id} document={query.data.document} />}
-      <Past whose={side === "sources" ? { source: id } : { sink: id }} />
+      <HistoryPanel whose={side === "sources" ? { source: id } : { sink: id }} />
     </Page>
   );
 }
 
 function UsedBy({ side, id }: { side: Side; id: string }) {
   const query = useQuery(usersQuery(side, id));
-  const uses = useUses(side);
+  const uses = useConnectionUsage(side);
   return (
     <section aria-label={text.usedBy}>
       <Title order={2} mb="xs">

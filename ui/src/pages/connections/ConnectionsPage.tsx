@@ -9,26 +9,26 @@ import {
   type Connection,
   type Side,
 } from "../../api/connections";
-import { useMay } from "../../app/session";
-import { useUses } from "../../app/uses";
-import { pageOf, type NarrowSearch } from "../../forms/list-search";
+import { useCan } from "../../app/session";
+import { useConnectionUsage } from "../../app/connectionUsage";
+import { pageOf, type FilterSearch } from "../../forms/list-search";
 import { namesOf } from "../../format/connection";
-import { Empty } from "../../parts/Empty";
-import { Labelled } from "../../parts/labels/Labelled";
-import { LinkAnchor } from "../../parts/LinkAnchor";
-import { Listing } from "../../parts/listing/Listing";
-import { Page } from "../../parts/Page";
-import type { Picked } from "../../parts/selection/picked";
-import { boxes } from "../../parts/selection/Selecting";
-import { StackTable, type Column } from "../../parts/StackTable";
-import { Ago } from "../../parts/Time";
+import { Empty } from "../../components/Empty";
+import { LabeledName } from "../../components/labels/LabeledName";
+import { LinkAnchor } from "../../components/LinkAnchor";
+import { Listing } from "../../components/listing/Listing";
+import { Page } from "../../components/Page";
+import type { SelectedIds } from "../../components/selection/selectedIds";
+import { checkboxColumn } from "../../components/selection/SelectionBar";
+import { StackTable, type Column } from "../../components/StackTable";
+import { Ago } from "../../components/Time";
 import { connectionText as text } from "../../text/connections";
 import { text as base } from "../../text/en";
-import { DEEDS } from "./deeds";
-import { Doing } from "./Doing";
+import { BULK_ACTIONS } from "./bulkActions";
+import { ConnectionStatus } from "./ConnectionStatus";
 
 /** The list of sources or sinks. */
-export function ConnectionsPage({ side, search }: { side: Side; search: NarrowSearch }) {
+export function ConnectionsPage({ side, search }: { side: Side; search: FilterSearch }) {
   const words = text.side[side];
   const query = useQuery(connectionsQuery(side, pageOf(search)));
   return (
@@ -37,7 +37,7 @@ export function ConnectionsPage({ side, search }: { side: Side; search: NarrowSe
         kind={side}
         search={search}
         query={query}
-        deeds={DEEDS[side]}
+        bulkActions={BULK_ACTIONS[side]}
         rows={(rows, picked, pick) => (
           <Rows side={side} rows={rows} within={search} picked={picked} pick={pick} />
         )}
@@ -52,7 +52,7 @@ export function ConnectionsPage({ side, search }: { side: Side; search: NarrowSe
 }
 
 function Create({ side }: { side: Side }) {
-  const may = useMay()(OPERATIONS[side].create);
+  const may = useCan()(OPERATIONS[side].create);
   const label = text.side[side].create;
   if (may) {
     return (
@@ -90,29 +90,29 @@ interface RowsProps {
   side: Side;
   rows: readonly Connection[];
   /** The active filters. */
-  within: NarrowSearch;
-  picked: Picked;
-  pick: (picked: Picked) => void;
+  within: FilterSearch;
+  picked: SelectedIds;
+  pick: (picked: SelectedIds) => void;
 }
 
 function Rows({ side, rows, within, picked, pick }: RowsProps) {
   const { data: connectors } = useQuery(connectorsQuery);
-  const uses = useUses(side);
+  const uses = useConnectionUsage(side);
   const kind = (type: string) =>
     connectors?.find((each) => `${each.direction}s` === side && each.type === type)?.title ?? type;
   const columns: Column<Connection>[] = [
-    boxes({ nameOf: idOf, picked, pick }),
+    checkboxColumn({ nameOf: idOf, picked, pick }),
     {
       key: "name",
       label: text.column.id,
       cell: (row) => (
-        <Labelled kind={side} row={row} within={within}>
+        <LabeledName kind={side} row={row} within={within}>
           <Name side={side} row={row} />
-        </Labelled>
+        </LabeledName>
       ),
     },
     { key: "kind", label: text.column.type, cell: (row) => kind(row.type) },
-    { key: "state", label: text.column.state, cell: (row) => <Doing uses={uses?.get(row.id)} /> },
+    { key: "state", label: text.column.state, cell: (row) => <ConnectionStatus uses={uses?.get(row.id)} /> },
     { key: "changed", label: text.column.changed, cell: (row) => <Ago ms={row.changed_at} /> },
   ];
   return <StackTable label={text.side[side].title} rows={rows} columns={columns} rowKey={idOf} />;

@@ -7,26 +7,26 @@ import {
   OPERATIONS,
   readConnection,
   saveEdit,
-  type HeldConnection,
+  type LoadedConnection,
   type Side,
 } from "../../api/connections";
 import { asProblem } from "../../api/problem";
-import { useMay } from "../../app/session";
-import { merged } from "../../editor/merge";
+import { useCan } from "../../app/session";
+import { mergeDocuments } from "../../editor/merge";
 import { useDraft } from "../../forms/drafts";
-import { ThreeWay } from "../../forms/ThreeWay";
+import { ThreeWayDiff } from "../../forms/ThreeWayDiff";
 import { member, printExact, scalar, type JsonObject } from "../../format/exact";
-import { ActionButton } from "../../parts/Action";
-import { Conflict } from "../../parts/Conflict";
-import { Ago } from "../../parts/Time";
-import { Said } from "../../parts/Said";
+import { ActionButton } from "../../components/Action";
+import { Conflict } from "../../components/Conflict";
+import { Ago } from "../../components/Time";
+import { ServerMessage } from "../../components/ServerMessage";
 import { connectionText as text } from "../../text/connections";
 import { ConnectionForm } from "./ConnectionForm";
-import { SavedForm, Trying, useTrying } from "./Trying";
+import { SavedForm, SaveAndTest, useConnectionTest } from "./SaveAndTest";
 
 /** Edits and tests a source or sink. The edit is tied to the version that it started from (D2). */
-export function EditConnection({ side, id, held }: { side: Side; id: string; held: HeldConnection }) {
-  const may = useMay();
+export function EditConnection({ side, id, held }: { side: Side; id: string; held: LoadedConnection }) {
+  const may = useCan();
   const client = useQueryClient();
   const { data: connectors } = useQuery(connectorsQuery);
   const [draft, setDraft] = useDraft<JsonObject>(`${side}/${id}`);
@@ -53,8 +53,9 @@ export function EditConnection({ side, id, held }: { side: Side; id: string; hel
     queryFn: () => readConnection(side, id),
     enabled: stale,
   });
-  const joined = stale && draft && theirs.data && merged(draft.base, draft.value, theirs.data.document);
-  const trying = useTrying(side, value, save);
+  const joined =
+    stale && draft && theirs.data && mergeDocuments(draft.base, draft.value, theirs.data.document);
+  const trying = useConnectionTest(side, value, save);
   const etag = draft?.etag ?? held.etag;
   if (connectors === undefined) return null;
   return (
@@ -62,7 +63,7 @@ export function EditConnection({ side, id, held }: { side: Side; id: string; hel
       <Group gap="xs">
         <Text fw={600}>{connector?.title ?? type}</Text>
         <Text size="sm" c="dimmed">
-          <Said>{connector?.summary ?? ""}</Said>
+          <ServerMessage>{connector?.summary ?? ""}</ServerMessage>
         </Text>
         <Text size="sm" c="dimmed">
           {text.column.changed} <Ago ms={held.changedAt} />
@@ -91,7 +92,7 @@ export function EditConnection({ side, id, held }: { side: Side; id: string; hel
             void done();
           }}
         >
-          <ThreeWay
+          <ThreeWayDiff
             base={printExact(draft.base)}
             mine={printExact(draft.value)}
             theirs={printExact(theirs.data.document)}
@@ -99,7 +100,7 @@ export function EditConnection({ side, id, held }: { side: Side; id: string; hel
           />
         </Conflict>
       )}
-      <Trying trying={trying} saves="update" isTold={stale && draft !== undefined}>
+      <SaveAndTest trying={trying} saves="update" isTold={stale && draft !== undefined}>
         {draft && (
           <ActionButton
             operation={OPERATIONS[side].update}
@@ -118,7 +119,7 @@ export function EditConnection({ side, id, held }: { side: Side; id: string; hel
             {text.dirty}. {text.dirtyKept}
           </Text>
         )}
-      </Trying>
+      </SaveAndTest>
     </SavedForm>
   );
 }

@@ -2,14 +2,14 @@ import { Button, Group, Text } from "@mantine/core";
 import { notifications } from "@mantine/notifications";
 import { useMutation, useQueryClient } from "@tanstack/react-query";
 import { createConnection, createNamed, OPERATIONS, type Connector, type Side } from "../../api/connections";
-import { useMay } from "../../app/session";
+import { useCan } from "../../app/session";
 import { useDraft } from "../../forms/drafts";
 import { newIdOf } from "../../format/connection";
 import { member, type JsonObject } from "../../format/exact";
-import { Said } from "../../parts/Said";
+import { ServerMessage } from "../../components/ServerMessage";
 import { connectionText as text } from "../../text/connections";
 import { ConnectionForm } from "./ConnectionForm";
-import { SavedForm, Trying, useTrying } from "./Trying";
+import { SavedForm, SaveAndTest, useConnectionTest } from "./SaveAndTest";
 
 /** Creates a source or sink of one type, with an optional connection test. */
 export function NewConnection({
@@ -23,7 +23,7 @@ export function NewConnection({
   onOther: () => void;
   onMade: (id: string) => void;
 }) {
-  const may = useMay();
+  const may = useCan();
   const client = useQueryClient();
   const empty: JsonObject = { type: connector.type, config: {} };
   const [draft, setDraft] = useDraft<JsonObject>(`${side}/-new/${connector.type}`);
@@ -40,13 +40,13 @@ export function NewConnection({
       onMade(made.id);
     },
   });
-  const trying = useTrying(side, value, save);
+  const trying = useConnectionTest(side, value, save);
   return (
     <SavedForm trying={trying} saves="create" onSave={() => save.mutate()}>
       <Group gap="xs">
         <Text fw={600}>{connector.title}</Text>
         <Text size="sm" c="dimmed">
-          <Said>{connector.summary}</Said>
+          <ServerMessage>{connector.summary}</ServerMessage>
         </Text>
         <Button size="compact-sm" variant="subtle" onClick={onOther}>
           {text.otherKind}
@@ -61,7 +61,7 @@ export function NewConnection({
         readOnly={!may(OPERATIONS[side].create)}
         fresh
       />
-      <Trying trying={trying} saves="create" />
+      <SaveAndTest trying={trying} saves="create" />
     </SavedForm>
   );
 }

@@ -2,9 +2,9 @@ import { Badge, Card, Group, SimpleGrid, Stack, Text } from "@mantine/core";
 import { useQuery } from "@tanstack/react-query";
 import { useNavigate } from "@tanstack/react-router";
 import { connectorsQuery, type Connector, type Side } from "../../api/connections";
-import { Loaded } from "../../parts/Loaded";
-import { Page } from "../../parts/Page";
-import { Said } from "../../parts/Said";
+import { Loaded } from "../../components/Loaded";
+import { Page } from "../../components/Page";
+import { ServerMessage } from "../../components/ServerMessage";
 import { connectionText as text } from "../../text/connections";
 import { NewConnection } from "./NewConnection";
 
@@ -67,7 +67,7 @@ function Kinds({
               )}
             </Group>
             <Text size="sm" c="dimmed">
-              <Said>{each.summary}</Said>
+              <ServerMessage>{each.summary}</ServerMessage>
             </Text>
           </Card>
         ))}

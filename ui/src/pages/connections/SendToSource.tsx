@@ -3,7 +3,7 @@ import { useQuery } from "@tanstack/react-query";
 import { usersQuery } from "../../api/connections";
 import { workflowQuery } from "../../api/workflows";
 import type { JsonObject } from "../../format/exact";
-import { Send } from "../workflow/Entry";
+import { SendTestMessage } from "../workflow/SourceEndpoints";
 import { entryPoint, type EntryPoint } from "../workflow/entry-point";
 
 /** The endpoint of a push source that a workflow uses. */
@@ -18,7 +18,7 @@ function Through({ workflow, entry }: { workflow: string; entry: EntryPoint }) {
   return (
     held && (
       <Box my="sm">
-        <Send workflow={held.view} entry={entry} />
+        <SendTestMessage workflow={held.view} entry={entry} />
       </Box>
     )
   );

@@ -1,15 +1,15 @@
 import { useParams, useSearch } from "@tanstack/react-router";
-import { useNarrowSearch } from "../../parts/listing/useNarrowSearch";
+import { useFilterSearch } from "../../components/listing/useFilterSearch";
 import { ConnectionPage } from "./ConnectionPage";
 import { ConnectionsPage } from "./ConnectionsPage";
 import { NewConnectionPage } from "./NewConnectionPage";
 
 export function SourcesPage() {
-  return <ConnectionsPage side="sources" search={useNarrowSearch("sources")} />;
+  return <ConnectionsPage side="sources" search={useFilterSearch("sources")} />;
 }
 
 export function SinksPage() {
-  return <ConnectionsPage side="sinks" search={useNarrowSearch("sinks")} />;
+  return <ConnectionsPage side="sinks" search={useFilterSearch("sinks")} />;
 }
 
 export function NewSourcePage() {

@@ -2,23 +2,23 @@ import { Anchor, Button, Stack, Text, Title } from "@mantine/core";
 import { useQuery } from "@tanstack/react-query";
 import { Link } from "@tanstack/react-router";
 import { memo, type ReactNode } from "react";
-import { overviewQuery, type Brief } from "../../api/overview";
-import { useMay } from "../../app/session";
-import { useJudged, type Judged } from "../../app/verdicts";
+import { overviewQuery, type WorkflowBrief } from "../../api/overview";
+import { useCan } from "../../app/session";
+import { useSummarized, type SummarizedWorkflow } from "../../app/summaries";
 import { count } from "../../format/numbers";
-import { usePast } from "../../history/Past";
-import { Empty } from "../../parts/Empty";
-import { Loaded } from "../../parts/Loaded";
-import { Page } from "../../parts/Page";
+import { useHistorySearch } from "../../history/HistoryPanel";
+import { Empty } from "../../components/Empty";
+import { Loaded } from "../../components/Loaded";
+import { Page } from "../../components/Page";
 import { dashboardText } from "../../text/dashboard";
 import { text } from "../../text/en";
-import { Calm } from "./Calm";
-import { ClusterLine, Disks, Stranded } from "./Fleet";
-import { Lately } from "./Lately";
-import { Numbers } from "./Numbers";
+import { WorkflowTable } from "./WorkflowTable";
+import { ClusterLine, FullDisks, OrphanedBacklogs } from "./ClusterStatus";
+import { RecentEvents } from "./RecentEvents";
+import { KeyMetrics } from "./KeyMetrics";
 import { grouped } from "./order";
-import { Sentence } from "./Sentence";
-import { VerdictCard } from "./VerdictCard";
+import { OverallStatus } from "./OverallStatus";
+import { WorkflowCard } from "./WorkflowCard";
 
 /** Maximum workflows shown per group. Those that need attention get the higher limit. */
 const SHOWN = { attention: 200, calm: 50 };
@@ -33,33 +33,33 @@ export function DashboardPage() {
   );
 }
 
-function Verdicts({ workflows }: { workflows: readonly Brief[] }) {
-  const judged = useJudged(workflows);
-  const { range } = usePast("12h");
-  if (judged.length === 0)
+function Verdicts({ workflows }: { workflows: readonly WorkflowBrief[] }) {
+  const summarized = useSummarized(workflows);
+  const { range } = useHistorySearch("12h");
+  if (summarized.length === 0)
     return (
       <>
         <Nodes />
-        <First />
+        <NoWorkflows />
       </>
     );
-  const { attention, inOrder, notRunning } = grouped(judged);
+  const { attention, inOrder, notRunning } = grouped(summarized);
   return (
     <>
       <Text fw={600} size="lg" role="status" data-testid="summary">
-        {dashboardText.summary(attention.length, judged.length)}
+        {dashboardText.summary(attention.length, summarized.length)}
       </Text>
-      <Sentence attention={attention} all={judged} />
+      <OverallStatus attention={attention} all={summarized} />
       <Nodes />
-      <Numbers judged={judged} range={range} />
-      <Section title={dashboardText.attention} judged={attention} limit={SHOWN.attention}>
-        {(shown) => shown.map((each) => <VerdictCard key={each.workflow.id} {...each} />)}
+      <KeyMetrics summarized={summarized} range={range} />
+      <Section title={dashboardText.attention} summarized={attention} limit={SHOWN.attention}>
+        {(shown) => shown.map((each) => <WorkflowCard key={each.workflow.id} {...each} />)}
       </Section>
-      <Lately />
+      <RecentEvents />
       {[[dashboardText.inOrder, inOrder] as const, [dashboardText.notRunning, notRunning] as const].map(
         ([title, calm]) => (
-          <Section key={title} title={title} judged={calm} limit={SHOWN.calm}>
-            {(shown) => <Calm title={title} judged={shown} />}
+          <Section key={title} title={title} summarized={calm} limit={SHOWN.calm}>
+            {(shown) => <WorkflowTable title={title} summarized={shown} />}
           </Section>
         ),
       )}
@@ -72,29 +72,29 @@ const Nodes = memo(function Nodes() {
   return (
     <>
       <ClusterLine />
-      <Stranded />
-      <Disks />
+      <OrphanedBacklogs />
+      <FullDisks />
     </>
   );
 });
 
 function Section({
   title,
-  judged,
+  summarized,
   limit,
   children,
 }: {
   title: string;
-  judged: readonly Judged[];
+  summarized: readonly SummarizedWorkflow[];
   limit: number;
-  children: (shown: readonly Judged[]) => ReactNode;
+  children: (shown: readonly SummarizedWorkflow[]) => ReactNode;
 }) {
-  if (judged.length === 0) return null;
-  const hidden = judged.length - limit;
+  if (summarized.length === 0) return null;
+  const hidden = summarized.length - limit;
   return (
     <Stack gap="xs" component="section" aria-label={title}>
       <Title order={2}>{title}</Title>
-      {children(judged.slice(0, limit))}
+      {children(summarized.slice(0, limit))}
       {hidden > 0 && (
         <Anchor component={Link} to="/workflows" size="sm">
           {dashboardText.more(count(hidden))}
@@ -105,8 +105,8 @@ function Section({
 }
 
 /** The empty state before the first workflow exists. */
-function First() {
-  const may = useMay();
+function NoWorkflows() {
+  const may = useCan();
   const words = dashboardText.empty;
   const title = text.state.none(words.what);
   if (!may("createWorkflow"))

@@ -1,23 +1,23 @@
 import type { Member } from "../../api/cluster";
-import type { Judged } from "../../app/verdicts";
-import { isTight, taken, type Disk } from "../../status/disk";
-import { LOOKS, waitingMessages, type Status } from "../../status/states";
+import type { SummarizedWorkflow } from "../../app/summaries";
+import { isNearlyFull, usedFraction, type Disk } from "../../status/disk";
+import { HEALTH_STYLES, waitingMessages, type Status } from "../../status/states";
 
 /** The dashboard's workflow groups. */
 export interface Groups {
   /** Most urgent first. */
-  readonly attention: readonly Judged[];
-  readonly inOrder: readonly Judged[];
+  readonly attention: readonly SummarizedWorkflow[];
+  readonly inOrder: readonly SummarizedWorkflow[];
   /** Stopped or completed. */
-  readonly notRunning: readonly Judged[];
+  readonly notRunning: readonly SummarizedWorkflow[];
 }
 
 /** The minimum urgency that needs attention. */
-const ATTENTION = LOOKS.blocked.urgency;
+const ATTENTION = HEALTH_STYLES.blocked.urgency;
 
 /** The latest known status. */
-export function statusOf({ pulse, workflow }: Judged): Status | null | undefined {
-  return pulse?.status ?? workflow.status;
+export function statusOf({ metrics, workflow }: SummarizedWorkflow): Status | null | undefined {
+  return metrics?.status ?? workflow.status;
 }
 
 /** The rate of the slowest sink. */
@@ -27,23 +27,28 @@ export function slowest(rates: Readonly<Record<string, number>> | undefined): nu
 }
 
 /** Whether a workflow needs attention, because of its health or its open dead letters. */
-export function needsPerson(judged: Judged): boolean {
-  return LOOKS[judged.verdict.standing].urgency >= ATTENTION || (statusOf(judged)?.dead_letters ?? 0) > 0;
+export function needsAttention(summarized: SummarizedWorkflow): boolean {
+  return (
+    HEALTH_STYLES[summarized.statusSummary.health].urgency >= ATTENTION ||
+    (statusOf(summarized)?.dead_letters ?? 0) > 0
+  );
 }
 
-function byUrgency(a: Judged, b: Judged): number {
-  const urgency = LOOKS[b.verdict.standing].urgency - LOOKS[a.verdict.standing].urgency;
+function byUrgency(a: SummarizedWorkflow, b: SummarizedWorkflow): number {
+  const urgency =
+    HEALTH_STYLES[b.statusSummary.health].urgency - HEALTH_STYLES[a.statusSummary.health].urgency;
   const dead = (statusOf(b)?.dead_letters ?? 0) - (statusOf(a)?.dead_letters ?? 0);
   return urgency || dead || a.workflow.id.localeCompare(b.workflow.id);
 }
 
 /** Groups workflows, with problems first. */
-export function grouped(judged: readonly Judged[]): Groups {
-  const sorted = [...judged].sort(byUrgency);
-  const calm = sorted.filter((each) => !needsPerson(each));
-  const rests = ({ verdict }: Judged) => verdict.standing === "stopped" || verdict.standing === "completed";
+export function grouped(summarized: readonly SummarizedWorkflow[]): Groups {
+  const sorted = [...summarized].sort(byUrgency);
+  const calm = sorted.filter((each) => !needsAttention(each));
+  const rests = ({ statusSummary }: SummarizedWorkflow) =>
+    statusSummary.health === "stopped" || statusSummary.health === "completed";
   return {
-    attention: sorted.filter(needsPerson),
+    attention: sorted.filter(needsAttention),
     inOrder: calm.filter((each) => !rests(each)),
     notRunning: calm.filter(rests),
   };
@@ -52,18 +57,18 @@ export function grouped(judged: readonly Judged[]): Groups {
 type WithDisk = Member & { readonly disk: Disk };
 
 /** Nodes with known disk usage, fullest first. */
-export function byRoom(members: readonly Member[]): WithDisk[] {
+export function byFreeSpace(members: readonly Member[]): WithDisk[] {
   const known = members.flatMap((member) => (member.disk ? [{ ...member, disk: member.disk }] : []));
-  return known.sort((a, b) => taken(b.disk) - taken(a.disk) || a.name.localeCompare(b.name));
+  return known.sort((a, b) => usedFraction(b.disk) - usedFraction(a.disk) || a.name.localeCompare(b.name));
 }
 
 /** Nodes with nearly full disks, fullest first. */
-export function tightest(members: readonly Member[]): WithDisk[] {
-  return byRoom(members).filter(({ disk }) => isTight(disk));
+export function nearlyFull(members: readonly Member[]): WithDisk[] {
+  return byFreeSpace(members).filter(({ disk }) => isNearlyFull(disk));
 }
 
 /** Totals across workflows. A rate is `undefined` until at least one is known. */
-export interface Sums {
+export interface Totals {
   readonly inRate: number | undefined;
   readonly outRate: number | undefined;
   readonly waiting: number;
@@ -73,18 +78,18 @@ export interface Sums {
 }
 
 /** Computes totals across workflows. */
-export function sums(judged: readonly Judged[]): Sums {
+export function totals(summarized: readonly SummarizedWorkflow[]): Totals {
   const add = (one: number | undefined, other: number | undefined) =>
     other === undefined ? one : (one ?? 0) + other;
-  let all: Sums = { inRate: undefined, outRate: undefined, waiting: 0, oldestMs: undefined, dead: 0 };
-  for (const each of judged) {
+  let all: Totals = { inRate: undefined, outRate: undefined, waiting: 0, oldestMs: undefined, dead: 0 };
+  for (const each of summarized) {
     const status = statusOf(each);
     const ages = (status?.sinks ?? []).flatMap((sink) =>
       sink.backlog > 0 && sink.oldest_ms != null ? [(status?.at_ms ?? 0) - sink.oldest_ms] : [],
     );
     all = {
-      inRate: add(all.inRate, each.pulse?.inRate),
-      outRate: Object.values(each.pulse?.outRates ?? {}).reduce(add, all.outRate),
+      inRate: add(all.inRate, each.metrics?.inRate),
+      outRate: Object.values(each.metrics?.outRates ?? {}).reduce(add, all.outRate),
       waiting: all.waiting + ((status && waitingMessages(status)) ?? 0),
       oldestMs: ages.length === 0 ? all.oldestMs : Math.max(all.oldestMs ?? 0, ...ages),
       dead: all.dead + (status?.dead_letters ?? 0),

@@ -4,10 +4,11 @@ import { dashboardText } from "../../text/dashboard";
 export type Cluster = Schemas["Cluster"];
 
 /** Maximum time since last contact for a node to count as reachable. Matches the server's limit. */
-const HEARD_MS = 1_500;
+const REACHABLE_MS = 1_500;
 
 /** Whether a voter counts toward the quorum. */
-export const isHeard = ({ heard_ms_ago: ago }: Cluster["members"][number]) => ago != null && ago < HEARD_MS;
+export const isReachable = ({ heard_ms_ago: ago }: Cluster["members"][number]) =>
+  ago != null && ago < REACHABLE_MS;
 
 export interface Quorum {
   /** Whether the cluster needs attention. */
@@ -24,7 +25,7 @@ export function quorum({ members, survives, leader, writable }: Cluster): Quorum
     const shared = words.shared(members.length);
     return { alarming: !writable, sentence: writable ? shared : `${shared}. ${words.readOnly}` };
   }
-  const silent = voters.filter((voter) => !isHeard(voter));
+  const silent = voters.filter((voter) => !isReachable(voter));
   const heard = voters.length - silent.length;
   const parts =
     voters.length === 1 && members.length === 1

@@ -1,16 +1,16 @@
 import type { Action } from "../../api/deadLetters";
-import { ActionButton } from "../../parts/Action";
-import type { Picked } from "../../parts/selection/picked";
-import { Selecting } from "../../parts/selection/Selecting";
+import { ActionButton } from "../../components/Action";
+import type { SelectedIds } from "../../components/selection/selectedIds";
+import { SelectionBar } from "../../components/selection/SelectionBar";
 import { deadLetters as words } from "../../text/deadLetters";
 
 interface Props {
-  picked: Picked;
+  picked: SelectedIds;
   /** The IDs of the actionable rows on this page. */
   here: readonly string[];
   /** The number of matches across all pages. */
   openTotal: number | undefined;
-  pick: (picked: Picked) => void;
+  pick: (picked: SelectedIds) => void;
   ask: (action: Action) => void;
 }
 
@@ -20,13 +20,13 @@ export function ActionBar({ picked, here, openTotal, pick, ask }: Props) {
   const label = (action: Action) => words.actOn(action, number, picked.size === 0);
   if (openTotal === 0) return null;
   return (
-    <Selecting picked={picked} here={here} pick={pick}>
+    <SelectionBar picked={picked} here={here} pick={pick}>
       <ActionButton operation="beginJob" size="xs" onClick={() => ask("replay")}>
         {label("replay")}
       </ActionButton>
       <ActionButton operation="beginJob" size="xs" color="red" variant="light" onClick={() => ask("discard")}>
         {label("discard")}
       </ActionButton>
-    </Selecting>
+    </SelectionBar>
   );
 }

@@ -3,15 +3,15 @@ import { useState } from "react";
 import type { Action, Cause } from "../../api/deadLetters";
 import { useNameOf } from "../../app/names";
 import { count } from "../../format/numbers";
-import { ActionButton } from "../../parts/Action";
-import { LinkAnchor } from "../../parts/LinkAnchor";
-import { Said } from "../../parts/Said";
-import { Ago } from "../../parts/Time";
+import { ActionButton } from "../../components/Action";
+import { LinkAnchor } from "../../components/LinkAnchor";
+import { ServerMessage } from "../../components/ServerMessage";
+import { Ago } from "../../components/Time";
 import { deadLetters as words } from "../../text/deadLetters";
 import classes from "./Causes.module.css";
-import { ChangeDialog } from "./ChangeDialog";
-import { byCount, narrowed } from "./letters";
-import { NONE } from "../../parts/selection/picked";
+import { BulkActionDialog } from "./BulkActionDialog";
+import { byCount, filterOfCause } from "./letters";
+import { NONE } from "../../components/selection/selectedIds";
 
 /** First and last occurrences closer than this are shown as one time. */
 const SPREAD_MS = 60_000;
@@ -38,10 +38,10 @@ export function Causes({ causes, ofMany = false, chosen = false }: Props) {
         />
       ))}
       {asked && (
-        <ChangeDialog
+        <BulkActionDialog
           action={asked.action}
           workflow={asked.cause.workflow}
-          filter={narrowed(asked.cause)}
+          filter={filterOfCause(asked.cause)}
           picked={NONE}
           number={asked.cause.count}
           onClose={() => setAsked(undefined)}
@@ -69,15 +69,15 @@ function CauseCard({ cause, ofMany, ask }: CardProps) {
         <Stack gap={4} className={classes["what"] ?? ""}>
           <LinkAnchor
             to="/dead-letters"
-            search={{ workflow, ...narrowed(cause) }}
+            search={{ workflow, ...filterOfCause(cause) }}
             fw={600}
             lineClamp={3}
             className={classes["reason"] ?? ""}
           >
-            <Said>{example || words.noReason}</Said>
+            <ServerMessage>{example || words.noReason}</ServerMessage>
           </LinkAnchor>
           <Group gap="4px 12px" fz="sm">
-            <Place cause={cause} ofMany={ofMany} />
+            <FailureLocation cause={cause} ofMany={ofMany} />
             {kind !== "" && (
               <Badge variant="default" size="sm" tt="none">
                 {kind}
@@ -133,7 +133,7 @@ function CauseCard({ cause, ofMany, ask }: CardProps) {
 }
 
 /** Links to where the failure occurred. */
-function Place({ cause, ofMany }: { cause: Cause; ofMany: boolean }) {
+function FailureLocation({ cause, ofMany }: { cause: Cause; ofMany: boolean }) {
   const { at, id } = cause.origin;
   const nameOf = useNameOf();
   return (

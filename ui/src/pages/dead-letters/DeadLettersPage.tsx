@@ -1,11 +1,11 @@
 import { useNavigate, useSearch } from "@tanstack/react-router";
 import { useCallback } from "react";
-import { Page } from "../../parts/Page";
+import { Page } from "../../components/Page";
 import { deadLetters as words } from "../../text/deadLetters";
-import { Everywhere } from "./Everywhere";
+import { AllWorkflowCauses } from "./AllWorkflowCauses";
 import { Jobs } from "./Jobs";
-import { Letters } from "./Letters";
-import { OpenLetter } from "./OpenLetter";
+import { WorkflowDeadLetters } from "./WorkflowDeadLetters";
+import { DeadLetterDrawer } from "./DeadLetterDrawer";
 import type { LetterSearch } from "./search";
 import { WorkflowSelect } from "./WorkflowSelect";
 
@@ -22,11 +22,11 @@ export function DeadLettersPage() {
     <Page title={words.title} actions={<WorkflowSelect chosen={workflow} go={go} />}>
       <Jobs workflow={workflow} />
       {workflow === undefined ? (
-        <Everywhere />
+        <AllWorkflowCauses />
       ) : (
         <>
-          <Letters key={workflow} workflow={workflow} search={search} go={go} />
-          <OpenLetter workflow={workflow} open={search.open} go={go} />
+          <WorkflowDeadLetters key={workflow} workflow={workflow} search={search} go={go} />
+          <DeadLetterDrawer workflow={workflow} open={search.open} go={go} />
         </>
       )}
     </Page>

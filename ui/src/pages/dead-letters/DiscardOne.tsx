@@ -1,8 +1,8 @@
 import { useMutation, useQueryClient } from "@tanstack/react-query";
 import { useState } from "react";
 import { discardLetter, type DeadLetter } from "../../api/deadLetters";
-import { ActionButton } from "../../parts/Action";
-import { Confirm } from "../../parts/Confirm";
+import { ActionButton } from "../../components/Action";
+import { Confirm } from "../../components/Confirm";
 import { deadLetters as words } from "../../text/deadLetters";
 
 /** Discards one dead letter after confirmation. */

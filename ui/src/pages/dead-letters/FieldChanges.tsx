@@ -1,7 +1,7 @@
 import { Button, Group, SimpleGrid, Stack, Text, TextInput } from "@mantine/core";
 import { parseExact, scalar } from "../../format/exact";
 import { correctionText as text } from "../../text/deadLetters";
-import { unchanged, type Change } from "./change";
+import { unchanged, type FieldEdit } from "./change";
 
 /** Maximum fields shown. */
 const MOST = 40;
@@ -14,8 +14,8 @@ const short = (value: string) => (value.length > CHARS ? `${value.slice(0, CHARS
 interface Props {
   /** The example's JSON values, by path. */
   readonly fields: ReadonlyMap<string, string>;
-  readonly changes: readonly Change[];
-  readonly onChange: (changes: readonly Change[]) => void;
+  readonly changes: readonly FieldEdit[];
+  readonly onChange: (changes: readonly FieldEdit[]) => void;
 }
 
 /**
@@ -31,7 +31,7 @@ export function FieldChanges({ fields, changes, onChange }: Props) {
     onChange(rest.length < changes.length ? rest : [...changes, unchanged(field, was)]);
   };
   const isChosen = (path: string) => changes.some(({ field }) => field === path);
-  const set = (field: string, told: Partial<Change>) =>
+  const set = (field: string, told: Partial<FieldEdit>) =>
     onChange(changes.map((each) => (each.field === field ? { ...each, ...told } : each)));
   return (
     <Stack gap={6} component="section" aria-label={text.fields}>

@@ -2,9 +2,9 @@ import { Button, Group, Select, Switch, Text, TextInput } from "@mantine/core";
 import { useDebouncedCallback } from "@mantine/hooks";
 import { useState } from "react";
 import type { Causes, LetterFilter } from "../../api/deadLetters";
-import { without } from "../../app/address";
+import { without } from "../../app/searchParams";
 import { useNameOf } from "../../app/names";
-import { useMay } from "../../app/session";
+import { useCan } from "../../app/session";
 import { grouped } from "../../format/numbers";
 import { deadLetters as words } from "../../text/deadLetters";
 import { text } from "../../text/en";
@@ -32,7 +32,7 @@ export function FilterBar({ causes, filter, total, go }: Props) {
   };
   const isNarrow = Object.keys(filter).length > 0;
   // Searching message contents requires permission to view them.
-  const may = useMay()("getDeadLetter");
+  const may = useCan()("getDeadLetter");
   const [typed, setTyped] = useState(filter.contains ?? "");
   const find = useDebouncedCallback((contains: string) => {
     go((before) => {

@@ -2,23 +2,23 @@ import { ActionIcon, Card, Group, Progress, Stack, Text } from "@mantine/core";
 import { IconX } from "@tabler/icons-react";
 import { useMutation, useQuery, useQueryClient } from "@tanstack/react-query";
 import { useEffect, useRef, useState } from "react";
-import { againQuery, cancelJob, jobsQuery, type Job } from "../../api/deadLetters";
+import { failedAgainQuery, cancelJob, jobsQuery, type Job } from "../../api/deadLetters";
 import { useNow } from "../../app/clock";
-import { useMay } from "../../app/session";
-import { ActionButton } from "../../parts/Action";
-import { Failure } from "../../parts/Failure";
-import { Said } from "../../parts/Said";
-import { Ago } from "../../parts/Time";
+import { useCan } from "../../app/session";
+import { ActionButton } from "../../components/Action";
+import { ErrorAlert } from "../../components/ErrorAlert";
+import { ServerMessage } from "../../components/ServerMessage";
+import { Ago } from "../../components/Time";
 import { deadLetters as words } from "../../text/deadLetters";
 import { text } from "../../text/en";
-import { dealtWith } from "./selection";
+import { processedCount } from "./selection";
 
 /** How long a finished job stays visible. */
 const SHOWN_MS = 15 * 60_000;
 
 /** Running and recently finished jobs, including those of other users. */
 export function Jobs({ workflow }: { workflow?: string | undefined }) {
-  const may = useMay()("listJobs");
+  const may = useCan()("listJobs");
   const { data, error, refetch } = useQuery({ ...jobsQuery(workflow), enabled: may });
   const [closed, setClosed] = useState<readonly string[]>([]);
   const now = useNow();
@@ -29,7 +29,7 @@ export function Jobs({ workflow }: { workflow?: string | undefined }) {
       !closed.includes(job.id) &&
       (job.state === "running" || now - (job.ended_ms ?? 0) < SHOWN_MS),
   );
-  if (error && !data) return <Failure error={error} retry={() => void refetch()} />;
+  if (error && !data) return <ErrorAlert error={error} retry={() => void refetch()} />;
   if (shown.length === 0) return null;
   return (
     <Stack gap="xs" component="section" aria-label={words.jobs}>
@@ -69,9 +69,9 @@ function JobCard({ job, onClose }: { job: Job; onClose: () => void }) {
     onSettled: () => client.invalidateQueries({ queryKey: ["jobs"] }),
   });
   const { action, state, matched } = job;
-  const done = dealtWith(job);
+  const done = processedCount(job);
   const runs = state === "running";
-  const { data: again = 0 } = useQuery(againQuery(job));
+  const { data: again = 0 } = useQuery(failedAgainQuery(job));
   // A completed job is not a success if its messages failed again.
   const { shape, color } = again > 0 && state === "done" ? FAILED_AGAIN : LOOKS[state];
   return (
@@ -117,13 +117,13 @@ function JobCard({ job, onClose }: { job: Job; onClose: () => void }) {
         )}
         {job.message && (
           <Text size="sm">
-            <Said>{job.message}</Said>
+            <ServerMessage>{job.message}</ServerMessage>
           </Text>
         )}
         <Text size="xs" c="dimmed">
           {words.job.by(job.by)} <Ago ms={job.ended_ms ?? job.started_ms} />
         </Text>
-        {cancel.error && <Failure error={cancel.error} />}
+        {cancel.error && <ErrorAlert error={cancel.error} />}
       </Stack>
     </Card>
   );

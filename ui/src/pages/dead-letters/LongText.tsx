@@ -1,9 +1,9 @@
 import { Button, Group, Text } from "@mantine/core";
 import { useState } from "react";
 import { grouped } from "../../format/numbers";
-import { CodeText } from "../../parts/code/CodeText";
+import { CodeText } from "../../components/code/CodeText";
 import { deadLetters as words } from "../../text/deadLetters";
-import { pieceAt, SHOWN_MAX } from "./payload";
+import { chunkAt, SHOWN_MAX } from "./payload";
 
 interface Props {
   label: string;
@@ -14,7 +14,7 @@ interface Props {
 }
 
 const placeOf = (text: string, from: number) => {
-  const { before, after } = pieceAt(text, from);
+  const { before, after } = chunkAt(text, from);
   return { from: before.length, left: after.length };
 };
 

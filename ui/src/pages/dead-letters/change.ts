@@ -2,7 +2,7 @@ import { isObject, parseExact, scalar } from "../../format/exact";
 import { pathOf } from "../../forms/suggest";
 
 /** An edit to one field, applied to many messages. */
-export interface Change {
+export interface FieldEdit {
   /** The field's path. */
   readonly field: string;
   /** The field's JSON value in the example. */
@@ -14,7 +14,7 @@ export interface Change {
 }
 
 /** An edit that changes nothing. */
-export const unchanged = (field: string, was: string): Change => ({
+export const unchanged = (field: string, was: string): FieldEdit => ({
   field,
   was,
   name: field,
@@ -50,7 +50,7 @@ function typedAs(was: string, typed: string): string {
 }
 
 /** Generates the VRL program for the edits. A value is replaced only where it equals the example's. */
-export function programOf(changes: readonly Change[]): string {
+export function programOf(changes: readonly FieldEdit[]): string {
   return changes
     .flatMap(({ field, was, name, value }) => {
       const [from, to] = [pathOf(field), pathOf(name.trim())];

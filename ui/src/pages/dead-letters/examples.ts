@@ -1,9 +1,9 @@
 import { queryOptions, type QueryClient } from "@tanstack/react-query";
-import { api, data, own } from "../../api/client";
+import { api, data, csrfHeader } from "../../api/client";
 import { letterQuery, lettersQuery, type DeadLetter, type LetterFilter } from "../../api/deadLetters";
-import type { Picked } from "../../parts/selection/picked";
+import type { SelectedIds } from "../../components/selection/selectedIds";
 import { correctionText as text } from "../../text/deadLetters";
-import { sampleOf, viewOf } from "../workflow/journey/sample";
+import { sampleOf, viewOf } from "../workflow/trace/sample";
 import { indented } from "./payload";
 import { opened } from "./search";
 
@@ -22,7 +22,7 @@ export const examplesQuery = (
   client: QueryClient,
   workflow: string,
   filter: LetterFilter,
-  picked: Picked,
+  picked: SelectedIds,
 ) => {
   const names = [...picked].slice(0, SHOWN);
   return queryOptions({
@@ -63,7 +63,7 @@ async function corrected(letter: DeadLetter, vrl: string): Promise<Corrected> {
     ],
   };
   const body = { workflow, message: sampleOf(view) };
-  const { steps } = await data(api.POST("/api/workflows/trace", { params: own, body }));
+  const { steps } = await data(api.POST("/api/workflows/trace", { params: csrfHeader, body }));
   const step = steps.find((each) => each.node === "correct");
   const [output] = step?.outputs ?? [];
   if (!output) return { letter, before, error: step?.error?.message ?? text.dropped };

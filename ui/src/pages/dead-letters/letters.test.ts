@@ -1,6 +1,14 @@
 import { expect, test } from "vitest";
 import type { Cause, DeadLetter } from "../../api/deadLetters";
-import { attemptsOf, byCount, failingSinceMs, isOf, narrowed, piece, silent } from "./letters";
+import {
+  attemptsOf,
+  byCount,
+  failingSinceMs,
+  isOf,
+  filterOfCause,
+  mergePage,
+  unresponsiveNodes,
+} from "./letters";
 import { letterSearch, opened } from "./search";
 
 function letter(node: string, seq: number, over: Partial<DeadLetter> = {}): DeadLetter {
@@ -46,8 +54,8 @@ test("the commonest cause comes first, among equals the one that is still going 
 
 test("a cause narrows the list to what is of it, and is recognised in the address", () => {
   const atNode = cause({ origin: { at: "node", id: "map" }, kind: "transform" });
-  expect(narrowed(cause({}))).toEqual({ origin: "pg", kind: "rejected", reason: "no # left" });
-  expect(isOf(atNode, letterSearch(narrowed(atNode) as Record<string, unknown>))).toBe(true);
+  expect(filterOfCause(cause({}))).toEqual({ origin: "pg", kind: "rejected", reason: "no # left" });
+  expect(isOf(atNode, letterSearch(filterOfCause(atNode) as Record<string, unknown>))).toBe(true);
   expect(isOf(cause({}), { kind: "rejected" })).toBe(false);
 });
 
@@ -63,7 +71,7 @@ test("pages over several nodes repeat nothing and leave nothing out", () => {
   const seen: string[] = [];
   let from: number | undefined = 0;
   while (from !== undefined) {
-    const { rows, next } = piece(ask(from, 2), 2);
+    const { rows, next } = mergePage(ask(from, 2), 2);
     seen.push(...rows.map((row) => row.message_id));
     from = next;
   }
@@ -75,7 +83,7 @@ test("nodes that did not answer are named", () => {
     { node: "a", answered: true },
     { node: "b", answered: false },
   ];
-  expect(silent({ nodes })).toEqual(["b"]);
+  expect(unresponsiveNodes({ nodes })).toEqual(["b"]);
 });
 
 test("an address is taken over as far as it makes sense", () => {

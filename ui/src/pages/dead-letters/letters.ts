@@ -1,7 +1,7 @@
 import type { Cause, DeadLetter, DeadLetterPage, LetterFilter } from "../../api/deadLetters";
 
 /** The filter that selects a cause's dead letters. */
-export function narrowed(cause: Cause): LetterFilter {
+export function filterOfCause(cause: Cause): LetterFilter {
   const { origin, kind, reason } = cause;
   return { origin: origin.id, kind, reason };
 }
@@ -17,7 +17,7 @@ export function byCount(causes: readonly Cause[]): Cause[] {
 }
 
 /** A page without duplicates or gaps, and the start of the next one. */
-export interface Piece {
+export interface MergedPage {
   readonly rows: DeadLetter[];
   readonly next: number | undefined;
 }
@@ -26,7 +26,7 @@ export interface Piece {
  * Trims the responses of several nodes to a common sequence range. Each node numbers independently and stops
  * at the limit, so the range ends where the first one stopped.
  */
-export function piece(page: DeadLetterPage, limit: number): Piece {
+export function mergePage(page: DeadLetterPage, limit: number): MergedPage {
   const ends = page.nodes
     .map(({ node }) => page.data.filter((letter) => letter.node === node))
     .filter((letters) => letters.length >= limit)
@@ -42,7 +42,7 @@ export function nameOf(letter: { node: string; seq: number }): string {
 }
 
 /** The nodes that did not respond. */
-export function silent(page: Pick<DeadLetterPage, "nodes">): string[] {
+export function unresponsiveNodes(page: Pick<DeadLetterPage, "nodes">): string[] {
   return [...new Set(page.nodes.filter((node) => !node.answered).map((node) => node.node))];
 }
 

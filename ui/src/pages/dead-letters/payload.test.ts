@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { compacted, differing, indented, pieceAt, repacked, SHOWN_MAX, unpacked } from "./payload";
+import { compacted, differing, indented, chunkAt, forReplay, SHOWN_MAX, forEditing } from "./payload";
 
 /**
  * Things that a parse and serialize would alter: large integers, trailing zeros, escapes and duplicate keys.
@@ -7,21 +7,21 @@ import { compacted, differing, indented, pieceAt, repacked, SHOWN_MAX, unpacked 
 const EXACT = '{"n":9007199254740993,"f":1.10,"e":"\\u00e9 \\"{[,: ","x":[],"x":{},"big":1E400,"a":[1,[2]]}';
 
 test("D13: an edit changes the bytes that somebody changed, and no others", () => {
-  const shown = unpacked(EXACT);
+  const shown = forEditing(EXACT);
   expect(shown.split("\n")).toContain('  "n": 9007199254740993,');
-  expect(repacked(EXACT, shown)).toBe(EXACT);
-  expect(repacked(EXACT, shown.replace("1.10", "1.20"))).toBe(EXACT.replace("1.10", "1.20"));
+  expect(forReplay(EXACT, shown)).toBe(EXACT);
+  expect(forReplay(EXACT, shown.replace("1.10", "1.20"))).toBe(EXACT.replace("1.10", "1.20"));
 });
 
 test("D13: what was not packed is edited and sent as it is", () => {
   for (const payload of ['{ "a": 1 }\n', "a,b\r\n1, 2\r\n", '"a  b"', "", '{"a": ', "7"]) {
-    expect(unpacked(payload)).toBe(payload);
-    expect(repacked(payload, `${payload} `)).toBe(`${payload} `);
+    expect(forEditing(payload)).toBe(payload);
+    expect(forReplay(payload, `${payload} `)).toBe(`${payload} `);
   }
 });
 
 test("an edit that is no JSON any more is not packed: a quote too few would swallow spaces", () => {
-  expect(repacked('{"a":1}', '{ "a: 1 }')).toBe('{ "a: 1 }');
+  expect(forReplay('{"a":1}', '{ "a: 1 }')).toBe('{ "a: 1 }');
 });
 
 test("indentation is white space between tokens alone", () => {
@@ -34,7 +34,7 @@ test("D14: of a large message 64 KiB are shown at once, and its pieces are the w
   for (const text of [lines, "😀".repeat(100_000), `a${"😀".repeat(100_000)}`]) {
     let seen = "";
     while (seen.length < text.length) {
-      const piece = pieceAt(text, seen.length);
+      const piece = chunkAt(text, seen.length);
       expect(piece.shown.length).toBeLessThanOrEqual(SHOWN_MAX);
       expect(piece.before).toBe(seen);
       expect(piece.before + piece.shown + piece.after).toBe(text);

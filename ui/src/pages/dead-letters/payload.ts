@@ -61,25 +61,25 @@ export function isJson(text: string): boolean {
 }
 
 /** Whether a payload is a minified JSON object or array. */
-function isPacked(payload: string): boolean {
+function isMinified(payload: string): boolean {
   return /^[{[]/.test(payload) && isJson(payload) && compacted(payload) === payload;
 }
 
 /** Prepares a payload for editing: minified JSON is indented, anything else is unchanged. */
-export function unpacked(payload: string): string {
-  return isPacked(payload) ? indented(payload) : payload;
+export function forEditing(payload: string): string {
+  return isMinified(payload) ? indented(payload) : payload;
 }
 
 /**
  * The payload to send after an edit. It is minified again if the original was, so that only the edited bytes
  * differ. Numbers and strings are never reserialized.
  */
-export function repacked(payload: string, edited: string): string {
-  return isPacked(payload) && isJson(edited) ? compacted(edited) : edited;
+export function forReplay(payload: string, edited: string): string {
+  return isMinified(payload) && isJson(edited) ? compacted(edited) : edited;
 }
 
 /** The visible chunk of a text, with the text before and after it. */
-export interface Piece {
+export interface TextChunk {
   readonly before: string;
   readonly shown: string;
   readonly after: string;
@@ -91,7 +91,7 @@ const isHalf = (text: string, at: number) => {
 };
 
 /** Cuts a chunk that starts at `from`. It never splits a character, and ends at a line break if possible. */
-export function pieceAt(text: string, from: number): Piece {
+export function chunkAt(text: string, from: number): TextChunk {
   const begin = isHalf(text, from) ? from - 1 : from;
   let end = Math.min(text.length, begin + SHOWN_MAX);
   if (end < text.length) {
@@ -115,5 +115,5 @@ export function differing(before: string, after: string): [string, string] {
   while (tail < short - head && before.at(-1 - tail) === after.at(-1 - tail)) tail += 1;
   const from = Math.max(0, head - AROUND);
   const cut = (text: string) => text.slice(from, text.length - Math.max(0, tail - AROUND));
-  return [pieceAt(cut(before), 0).shown, pieceAt(cut(after), 0).shown];
+  return [chunkAt(cut(before), 0).shown, chunkAt(cut(after), 0).shown];
 }

@@ -1,4 +1,4 @@
-import { said } from "../../app/address";
+import { stringParam } from "../../app/searchParams";
 import type { LetterFilter } from "../../api/deadLetters";
 
 /** The page's URL state. */
@@ -14,12 +14,12 @@ export interface LetterSearch extends LetterFilter {
 export function letterSearch(search: Record<string, unknown>): LetterSearch {
   const from = Number(search["from"]);
   return {
-    ...said(search, "workflow"),
-    ...said(search, "node"),
-    ...said(search, "origin"),
-    ...said(search, "kind"),
-    ...said(search, "reason"),
-    ...said(search, "contains"),
+    ...stringParam(search, "workflow"),
+    ...stringParam(search, "node"),
+    ...stringParam(search, "origin"),
+    ...stringParam(search, "kind"),
+    ...stringParam(search, "reason"),
+    ...stringParam(search, "contains"),
     ...(search["closed"] === true ? { closed: true } : {}),
     ...(Number.isSafeInteger(from) && from > 0 ? { from } : {}),
     ...(typeof search["open"] === "string" && /^.+\/\d+$/.test(search["open"])

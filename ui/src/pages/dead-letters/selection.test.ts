@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { deadLetters as words } from "../../text/deadLetters";
-import { NONE } from "../../parts/selection/picked";
+import { NONE } from "../../components/selection/selectedIds";
 import { selections } from "./selection";
 
 const names = (...list: string[]) => new Set(list);

@@ -1,11 +1,11 @@
 import type { Job, LetterFilter, Selection } from "../../api/deadLetters";
-import type { Picked } from "../../parts/selection/picked";
+import type { SelectedIds } from "../../components/selection/selectedIds";
 
 /** Maximum sequence numbers per request. */
 const SEQS_MAX = 10_000;
 
 /** The job requests: the selected rows grouped by node, or all matches if none is selected. */
-export function selections(picked: Picked, filter: LetterFilter): Selection[] {
+export function selections(picked: SelectedIds, filter: LetterFilter): Selection[] {
   if (picked.size === 0) {
     const { node, origin, kind, reason } = filter;
     return [
@@ -35,6 +35,6 @@ export function selections(picked: Picked, filter: LetterFilter): Selection[] {
 }
 
 /** The number of dead letters that a job has processed, whatever the outcome. */
-export function dealtWith(job: Pick<Job, "changed" | "skipped" | "failed">): number {
+export function processedCount(job: Pick<Job, "changed" | "skipped" | "failed">): number {
   return job.changed + job.skipped + job.failed;
 }

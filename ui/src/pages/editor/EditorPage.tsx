@@ -1,9 +1,9 @@
 import { useNavigate, useParams } from "@tanstack/react-router";
 import { useState } from "react";
-import { Failure } from "../../parts/Failure";
-import { Loading } from "../../parts/Loaded";
-import { Bench } from "./Bench";
-import { end } from "./session";
+import { ErrorAlert } from "../../components/ErrorAlert";
+import { Loading } from "../../components/Loaded";
+import { Workbench } from "./Workbench";
+import { endSession } from "./session";
 import { useOpened } from "./useOpened";
 
 /** The workflow editor page. */
@@ -18,10 +18,10 @@ function Opening({ id, onAgain }: { id: string; onAgain: () => void }) {
   const navigate = useNavigate();
   if (session) {
     const onNamed = (name: string) => {
-      end(session);
+      endSession(session);
       void navigate({ to: "/workflows/$id/edit", params: { id: name }, replace: true });
     };
-    return <Bench session={session} held={held} onAgain={onAgain} onNamed={onNamed} />;
+    return <Workbench session={session} held={held} onAgain={onAgain} onNamed={onNamed} />;
   }
-  return error == null ? <Loading /> : <Failure error={error} retry={onAgain} />;
+  return error == null ? <Loading /> : <ErrorAlert error={error} retry={onAgain} />;
 }

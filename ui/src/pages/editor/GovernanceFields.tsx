@@ -4,7 +4,7 @@ import type { ProblemAt } from "../../api/problem";
 import { schemasQuery, SCHEMA_TYPES } from "../../api/schemas";
 import { governanceOf, type Governance } from "../../editor/governance";
 import type { JsonObject } from "../../format/exact";
-import { Said } from "../../parts/Said";
+import { ServerMessage } from "../../components/ServerMessage";
 import { governanceText as text, schemaText } from "../../text/schemas";
 
 /** Maximum registered schemas offered. */
@@ -26,7 +26,10 @@ export function GovernanceFields({
   const change = (part: Partial<Governance>) => onChange({ ...said, ...part });
   const input = (pointer: string) => {
     const own = problems.filter((problem) => problem.pointer === pointer && !problem.warning);
-    const error = own.length > 0 ? <Said>{own.map(({ message }) => message).join("; ")}</Said> : undefined;
+    const error =
+      own.length > 0 ? (
+        <ServerMessage>{own.map(({ message }) => message).join("; ")}</ServerMessage>
+      ) : undefined;
     return { id: pointer, disabled: readOnly, error };
   };
   return (

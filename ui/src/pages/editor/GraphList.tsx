@@ -1,13 +1,13 @@
 import { Anchor, Button, Group, Stack } from "@mantine/core";
 import { IconPlus } from "@tabler/icons-react";
 import type { ProblemAt } from "../../api/problem";
-import type { Editing } from "../../canvas/context";
-import { faceOf, whatOf } from "../../canvas/faces";
-import { useEnds } from "../../canvas/useEnds";
-import type { Picked } from "../../canvas/walk";
+import type { EditHandlers } from "../../canvas/context";
+import { appearanceOf, appearanceLabel } from "../../canvas/appearance";
+import { useConnections } from "../../canvas/useConnections";
+import type { GraphElement } from "../../canvas/navigation";
 import { branches, branchOf, type Graph, type GraphEdge, type GraphNode } from "../../editor/graph";
 import type { Guarantee } from "../../editor/guarantee";
-import { StackTable, type Column } from "../../parts/StackTable";
+import { StackTable, type Column } from "../../components/StackTable";
 import { canvasText } from "../../text/canvas";
 import { editorText } from "../../text/editor";
 import { workflowText } from "../../text/workflows";
@@ -43,13 +43,13 @@ export function GraphList({
   graph: Graph;
   problems: readonly ProblemAt[];
   guarantees: ReadonlyMap<string, Guarantee>;
-  onOpen: (picked: Picked) => void;
+  onOpen: (picked: GraphElement) => void;
   /** Called to add a step; `undefined` for read-only users. */
-  onAdd: Editing["onAdd"] | undefined;
+  onAdd: EditHandlers["onAdd"] | undefined;
 }) {
   const wrong = problemsByNode(graph, problems);
-  const ends = useEnds(graph);
-  const link = (label: string, picked: Picked) => (
+  const ends = useConnections(graph);
+  const link = (label: string, picked: GraphElement) => (
     <Anchor component="button" type="button" ta="start" onClick={() => onOpen(picked)}>
       {label}
     </Anchor>
@@ -65,7 +65,7 @@ export function GraphList({
         </span>
       ),
     },
-    { key: "what", label: text.what, cell: (node) => whatOf(faceOf(node, ends.get(node.id))) },
+    { key: "what", label: text.what, cell: (node) => appearanceLabel(appearanceOf(node, ends.get(node.id))) },
   ];
   const edges: Column<GraphEdge>[] = [
     {

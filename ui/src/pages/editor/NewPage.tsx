@@ -3,16 +3,16 @@ import { Navigate } from "@tanstack/react-router";
 import { draftsQuery } from "../../api/drafts";
 import { workflowsQuery } from "../../api/queries";
 import { freeId } from "../../format/id";
-import { Loaded } from "../../parts/Loaded";
-import { Needs } from "../../parts/Needs";
+import { Loaded } from "../../components/Loaded";
+import { RequirePermission } from "../../components/RequirePermission";
 import { editorText } from "../../text/editor";
 
 /** Finds an unused ID and opens the editor for it. */
 export function NewPage() {
   return (
-    <Needs operation="createWorkflow" role="Editor">
+    <RequirePermission operation="createWorkflow" role="Editor">
       <Begin />
-    </Needs>
+    </RequirePermission>
   );
 }
 

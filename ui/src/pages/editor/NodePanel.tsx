@@ -5,10 +5,10 @@ import { configOf, schemaOf } from "../../editor/settings";
 import type { Graph, GraphNode } from "../../editor/graph";
 import { ObjectField } from "../../forms/containers";
 import { FormContext } from "../../forms/Field";
-import { placed } from "../../forms/placed";
+import { attachToFields } from "../../forms/fieldErrors";
 import { JsonField } from "../../forms/scalars";
 import { isObject, type Json } from "../../format/exact";
-import { below } from "../../format/place";
+import { childPointer } from "../../format/jsonLocation";
 import { editorText } from "../../text/editor";
 import type { Actions } from "./useActions";
 import { fieldOf } from "./useFindings";
@@ -33,9 +33,12 @@ export function NodeSettings({
   actions: Actions;
 }) {
   const schema = schemaOf(node);
-  const found = placed(problems).map((problem) => ({ ...problem, pointer: fieldOf(problem.pointer) }));
+  const found = attachToFields(problems).map((problem) => ({
+    ...problem,
+    pointer: fieldOf(problem.pointer),
+  }));
   const form = { root: schema ?? {}, problems: found, readOnly, fields };
-  const at = below(pointer, "config");
+  const at = childPointer(pointer, "config");
   const config = {
     label: node.id,
     pointer: at,

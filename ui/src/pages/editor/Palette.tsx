@@ -12,7 +12,7 @@ import { useHotkeys, useLocalStorage } from "@mantine/hooks";
 import { IconLayoutSidebarLeftCollapse, IconLayoutSidebarLeftExpand, IconSearch } from "@tabler/icons-react";
 import { memo, useRef, useState } from "react";
 import { KindIcon } from "../../canvas/KindIcon";
-import { found, type Kind } from "../../editor/kinds";
+import { searchKinds, type PaletteItem } from "../../editor/kinds";
 import { editorText, kindText } from "../../text/editor";
 
 const text = editorText.tool;
@@ -25,8 +25,8 @@ export const Palette = memo(function Palette({
   kinds,
   onAdd,
 }: {
-  kinds: readonly Kind[];
-  onAdd: (kind: Kind) => void;
+  kinds: readonly PaletteItem[];
+  onAdd: (kind: PaletteItem) => void;
 }) {
   const [isOpen, setOpen] = useLocalStorage({ key: "hermod-palette", defaultValue: true });
   const [typed, setTyped] = useState("");
@@ -52,7 +52,7 @@ export const Palette = memo(function Palette({
       </div>
     );
   }
-  const shown = found(kinds, typed);
+  const shown = searchKinds(kinds, typed);
   return (
     <section className="palette" aria-label={text.palette}>
       <Group gap={4} wrap="nowrap" p="xs">
@@ -90,7 +90,7 @@ export const Palette = memo(function Palette({
   );
 });
 
-function Item({ kind, onAdd }: { kind: Kind; onAdd: (kind: Kind) => void }) {
+function Item({ kind, onAdd }: { kind: PaletteItem; onAdd: (kind: PaletteItem) => void }) {
   return (
     <UnstyledButton
       className="palette-item"

@@ -2,7 +2,7 @@ import { Combobox, Group, Popover, Stack, Text, TextInput, useCombobox } from "@
 import { useWindowEvent } from "@mantine/hooks";
 import { useEffect, useRef, useState } from "react";
 import { KindIcon } from "../../canvas/KindIcon";
-import { found, type Group as KindGroup, type Kind } from "../../editor/kinds";
+import { searchKinds, type Group as KindGroup, type PaletteItem } from "../../editor/kinds";
 import { editorText, kindText } from "../../text/editor";
 
 const text = editorText.add;
@@ -21,9 +21,9 @@ interface Props {
   readonly at: DOMRect;
   readonly title: string;
   readonly hint: string | undefined;
-  readonly kinds: readonly Kind[];
+  readonly kinds: readonly PaletteItem[];
   readonly targets: readonly Target[];
-  readonly onKind: (kind: Kind) => void;
+  readonly onKind: (kind: PaletteItem) => void;
   readonly onTarget: (id: string) => void;
   readonly onClose: () => void;
 }
@@ -86,7 +86,7 @@ export function Choices({
   const combobox = useCombobox({ opened: true });
   const { selectFirstOption } = combobox;
   const input = useRef<HTMLInputElement>(null);
-  const shown = found(kinds, typed);
+  const shown = searchKinds(kinds, typed);
   // While searching, order the groups by best match.
   const groups = typed.trim() === "" ? GROUPS : [...new Set(shown.map((kind) => kind.group))];
   const there = targets.filter(({ id, line }) => `${id} ${line}`.toLowerCase().includes(typed.toLowerCase()));

@@ -13,11 +13,11 @@ import {
 } from "@mantine/core";
 import { useMutation } from "@tanstack/react-query";
 import { useState } from "react";
-import { compared, type Compared } from "../../editor/compare";
+import { comparePayloads, type FieldComparison } from "../../editor/compare";
 import type { Graph } from "../../editor/graph";
-import { doneAt, type Done } from "../../editor/trace";
-import { Failure } from "../../parts/Failure";
-import { Said } from "../../parts/Said";
+import { stepResultAt, type StepResult } from "../../editor/trace";
+import { ErrorAlert } from "../../components/ErrorAlert";
+import { ServerMessage } from "../../components/ServerMessage";
 import { editorText } from "../../text/editor";
 import type { Sample } from "./sample";
 import type { Traced } from "./useTrace";
@@ -44,8 +44,8 @@ export function Preview({
   traced: Traced | undefined;
   error: unknown;
 }) {
-  if (!traced) return error == null ? null : <Failure error={error} />;
-  const done = doneAt(graph, traced.trace, id);
+  if (!traced) return error == null ? null : <ErrorAlert error={error} />;
+  const done = stepResultAt(graph, traced.trace, id);
   const { input, outputs, outcome, error: reason } = done;
   const [out] = outputs;
   if (!input) return <Text size="sm">{text.notReached}</Text>;
@@ -57,7 +57,7 @@ export function Preview({
           <List size="sm">
             {traced.problems.map((problem) => (
               <List.Item key={problem.pointer + problem.message}>
-                <Said>{problem.message}</Said>
+                <ServerMessage>{problem.message}</ServerMessage>
               </List.Item>
             ))}
           </List>
@@ -68,12 +68,12 @@ export function Preview({
   );
 }
 
-function Outcome({ done: { outcome, outputs, error } }: { done: Done }) {
+function Outcome({ done: { outcome, outputs, error } }: { done: StepResult }) {
   const [out] = outputs;
   if (outcome === "failed") {
     return (
       <Alert color="red" p="xs" title={text.failed}>
-        {error != null && <Said>{error}</Said>}
+        {error != null && <ServerMessage>{error}</ServerMessage>}
       </Alert>
     );
   }
@@ -89,7 +89,7 @@ function Outcome({ done: { outcome, outputs, error } }: { done: Done }) {
 }
 
 function Fields({ before, after }: { before: string; after: string | undefined }) {
-  const rows = compared(before, after ?? before);
+  const rows = comparePayloads(before, after ?? before);
   if (!rows) {
     return (
       <Text size="xs" ff="monospace" style={{ whiteSpace: "pre-wrap", overflowWrap: "anywhere" }}>
@@ -122,7 +122,7 @@ function Fields({ before, after }: { before: string; after: string | undefined }
   );
 }
 
-function Row({ row: { path, kind, was, is }, hasOut }: { row: Compared; hasOut: boolean }) {
+function Row({ row: { path, kind, was, is }, hasOut }: { row: FieldComparison; hasOut: boolean }) {
   const { sign, color } = MARKS[kind];
   return (
     <Table.Tr {...(color ? { bg: `var(--mantine-color-${color}-light)` } : {})} data-kind={kind}>

@@ -2,21 +2,21 @@ import { Button, Code, Group, List, Modal, Stack, Text, TextInput } from "@manti
 import { notifications } from "@mantine/notifications";
 import { useMutation, useQueryClient } from "@tanstack/react-query";
 import { useMemo, useState } from "react";
-import { dropDraft } from "../../api/drafts";
+import { deleteDraft } from "../../api/drafts";
 import { asProblem } from "../../api/problem";
-import type { Held } from "../../api/workflows";
-import { merged } from "../../editor/merge";
+import type { LoadedWorkflow } from "../../api/workflows";
+import { mergeDocuments } from "../../editor/merge";
 import { Diff } from "../../forms/Diff";
 import { NewId } from "../../forms/NewId";
 import { Problems } from "../../forms/Problems";
-import { ThreeWay } from "../../forms/ThreeWay";
+import { ThreeWayDiff } from "../../forms/ThreeWayDiff";
 import { isObject, parseExact, scalar, type JsonObject } from "../../format/exact";
-import { Conflict } from "../../parts/Conflict";
-import { Failure } from "../../parts/Failure";
+import { Conflict } from "../../components/Conflict";
+import { ErrorAlert } from "../../components/ErrorAlert";
 import { editorText } from "../../text/editor";
 import { text as base } from "../../text/en";
-import { newIdOf, publish, type Published, type Wanted } from "./publish";
-import type { Session } from "./session";
+import { newIdOf, publish, type PublishResult, type PublishOptions } from "./publish";
+import type { EditSession } from "./session";
 
 const text = editorText.publish;
 
@@ -36,8 +36,8 @@ export function PublishDialog({
   onDone,
   onClose,
 }: {
-  session: Session;
-  held: Held | undefined;
+  session: EditSession;
+  held: LoadedWorkflow | undefined;
   /** The draft as text. */
   mine: string;
   changes: readonly string[];
@@ -45,7 +45,7 @@ export function PublishDialog({
   onGo: (pointer: string) => void;
   /** Discards the draft in favor of the newer published version. */
   onTheirs: () => void;
-  onDone: (published: Published) => void;
+  onDone: (published: PublishResult) => void;
   onClose: () => void;
 }) {
   const client = useQueryClient();
@@ -53,11 +53,11 @@ export function PublishDialog({
   const [name, setName] = useState(() => scalar(session.draft.getState().document["name"]) || session.id);
   const [note, setNote] = useState("");
   const save = useMutation({
-    mutationFn: (wanted: Wanted) => publish(session, held, wanted),
+    mutationFn: (wanted: PublishOptions) => publish(session, held, wanted),
     onSuccess: async (made) => {
       const { view } = made.held;
       client.setQueryData(["workflow", view.id], made.held);
-      if (view.id !== session.id) await dropDraft(session.id);
+      if (view.id !== session.id) await deleteDraft(session.id);
       notifications.show({ message: text.done(view.version) });
       // If the start failed, stay open to show the error.
       if (made.notStarted === undefined) onDone(made);
@@ -73,11 +73,11 @@ export function PublishDialog({
   const problem = save.error ? asProblem(save.error) : undefined;
   const theirs = held && held.text !== began.text ? held : undefined;
   const joined = useMemo(
-    () => theirs && merged(documentOf(began.text), documentOf(mine), theirs.document),
+    () => theirs && mergeDocuments(documentOf(began.text), documentOf(mine), theirs.document),
     [began.text, mine, theirs],
   );
   /** Rebases the draft on the newer published version. */
-  const putOn = ({ view, text: present }: Held) => {
+  const putOn = ({ view, text: present }: LoadedWorkflow) => {
     save.reset();
     session.kept.setState({ base: { version: view.version, text: present } });
   };
@@ -112,7 +112,7 @@ export function PublishDialog({
                 go(false);
               }}
             >
-              <ThreeWay base={began.text} mine={mine} theirs={theirs.text} clashes={joined.clashes} />
+              <ThreeWayDiff base={began.text} mine={mine} theirs={theirs.text} clashes={joined.clashes} />
             </Conflict>
           ) : (
             <Changes held={held} mine={mine} changes={changes} />
@@ -138,11 +138,11 @@ export function PublishDialog({
             onChange={(event) => setNote(event.currentTarget.value)}
           />
           <Problems title={text.refused} problems={problem?.at ?? []} onGo={onGo} />
-          {problem && !problem.isConflict && problem.at.length === 0 && <Failure error={problem} />}
+          {problem && !problem.isConflict && problem.at.length === 0 && <ErrorAlert error={problem} />}
           {published?.notStarted !== undefined && (
             <>
               <Text size="sm">{text.notStarted}</Text>
-              <Failure error={published.notStarted} />
+              <ErrorAlert error={published.notStarted} />
             </>
           )}
           {!theirs && (
@@ -173,7 +173,7 @@ function Changes({
   mine,
   changes,
 }: {
-  held: Held | undefined;
+  held: LoadedWorkflow | undefined;
   mine: string;
   changes: readonly string[];
 }) {

@@ -2,11 +2,11 @@ import { Alert, Stack } from "@mantine/core";
 import { useState } from "react";
 import type { ProblemAt } from "../../api/problem";
 import type { DraftStore } from "../../editor/draft";
-import { strays } from "../../editor/graph";
+import { invalidEntries } from "../../editor/graph";
 import { Problems } from "../../forms/Problems";
 import { isObject, parseExact, printExact } from "../../format/exact";
-import { placeOf, type Place } from "../../format/place";
-import { CodeText } from "../../parts/code/CodeText";
+import { locate, type JsonLocation } from "../../format/jsonLocation";
+import { CodeText } from "../../components/code/CodeText";
 import { editorText } from "../../text/editor";
 
 const text = editorText.asText;
@@ -26,12 +26,12 @@ export function TextView({
   const [typed, setTyped] = useState(() => printExact(draft.getState().document));
   const [initial] = useState(typed);
   const [error, setError] = useState<string>();
-  const [marked, setMarked] = useState<Place>();
+  const [marked, setMarked] = useState<JsonLocation>();
   const write = (next: string) => {
     setTyped(next);
     try {
       const document = parseExact(next);
-      const odd = isObject(document) ? strays(document) : ["/"];
+      const odd = isObject(document) ? invalidEntries(document) : ["/"];
       setError(odd.length > 0 ? text.strays(odd.join(", ")) : undefined);
       if (isObject(document) && odd.length === 0) draft.getState().edit(() => document, "text");
     } catch (thrown) {
@@ -45,8 +45,8 @@ export function TextView({
       <Problems
         title={editorText.problems.title}
         problems={problems}
-        line={(pointer) => placeOf(typed, pointer)?.line}
-        onGo={(pointer) => setMarked(placeOf(typed, pointer))}
+        line={(pointer) => locate(typed, pointer)?.line}
+        onGo={(pointer) => setMarked(locate(typed, pointer))}
       />
     </Stack>
   );

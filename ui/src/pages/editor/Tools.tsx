@@ -1,24 +1,29 @@
 import { ActionIcon, Tooltip } from "@mantine/core";
 import { IconArrowBackUp, IconArrowForwardUp, IconMap, IconNote, IconSitemap } from "@tabler/icons-react";
-import { mapText, noteText } from "../../text/bench";
+import { minimapText, noteText } from "../../text/canvasTools";
 import { editorText } from "../../text/editor";
-import type { BenchState } from "./useBench";
+import type { WorkbenchState } from "./useWorkbench";
 
 const text = editorText.tool;
 
 /** Touch target size in pixels. */
-const FINGER = 44;
+const TOUCH_TARGET_PX = 44;
 
 /** Toolbar buttons that act on the whole draft. */
-export function EditTools({ bench, hasPicture }: { bench: BenchState; hasPicture: boolean }) {
+export function EditTools({ workbench, hasPicture }: { workbench: WorkbenchState; hasPicture: boolean }) {
   return [
-    { label: text.undo, icon: IconArrowBackUp, act: bench.undo },
-    { label: text.redo, icon: IconArrowForwardUp, act: bench.redo },
-    { label: text.tidy, icon: IconSitemap, act: bench.actions.tidy },
-    { label: noteText.add, icon: IconNote, act: bench.notes.add },
+    { label: text.undo, icon: IconArrowBackUp, act: workbench.undo },
+    { label: text.redo, icon: IconArrowForwardUp, act: workbench.redo },
+    { label: text.tidy, icon: IconSitemap, act: workbench.actions.tidy },
+    { label: noteText.add, icon: IconNote, act: workbench.notes.add },
   ].map(({ label, icon: Icon, act }) => (
     <Tooltip key={label} label={label}>
-      <ActionIcon variant="default" size={hasPicture ? "lg" : FINGER} aria-label={label} onClick={act}>
+      <ActionIcon
+        variant="default"
+        size={hasPicture ? "lg" : TOUCH_TARGET_PX}
+        aria-label={label}
+        onClick={act}
+      >
         <Icon size={18} aria-hidden />
       </ActionIcon>
     </Tooltip>
@@ -26,13 +31,13 @@ export function EditTools({ bench, hasPicture }: { bench: BenchState; hasPicture
 }
 
 /** Toggles the minimap. */
-export function MapTool({ isOn, onToggle }: { isOn: boolean; onToggle: () => void }) {
+export function MinimapToggle({ isOn, onToggle }: { isOn: boolean; onToggle: () => void }) {
   return (
-    <Tooltip label={mapText.toggle}>
+    <Tooltip label={minimapText.toggle}>
       <ActionIcon
         variant={isOn ? "light" : "default"}
         size="lg"
-        aria-label={mapText.toggle}
+        aria-label={minimapText.toggle}
         aria-pressed={isOn}
         onClick={onToggle}
       >

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { graphOf } from "../../editor/graph";
 import { notesIn, type Note } from "../../editor/note";
-import { copied, pasted, pastedInto, sizeOf } from "./clipboard";
+import { serializeFragment, parseFragment, pasteInto, sizeOf } from "./clipboard";
 
 const note: Note = { id: "note-1", text: "why", x: 0, y: -60, width: 220, colour: "green" };
 const document = {
@@ -11,10 +11,10 @@ const document = {
 };
 
 test("nodes come with their notes, below what is there", () => {
-  const part = pasted(copied({ graph: graphOf(document), notes: [note] }));
+  const part = parseFragment(serializeFragment({ graph: graphOf(document), notes: [note] }));
   if (!part) throw new Error("nothing was read");
   expect(sizeOf(part)).toBe("1 step, 1 note");
-  const { document: grown, ids } = pastedInto(document, part);
+  const { document: grown, ids } = pasteInto(document, part);
   expect([...ids]).toEqual(["a-2"]);
   const [, mine] = notesIn(grown["notes"]);
   const y = Number(graphOf(grown).nodes[1]?.["y"]);
@@ -22,8 +22,8 @@ test("nodes come with their notes, below what is there", () => {
 });
 
 test("a note can be copied alone, and what is no part of a workflow is refused", () => {
-  const part = pasted(copied({ graph: { nodes: [], edges: [] }, notes: [note] }));
-  expect(part && notesIn(pastedInto(document, part).document["notes"])).toHaveLength(2);
-  expect(pasted('{"nodes": []}')).toBeUndefined();
-  expect(pasted("what")).toBeUndefined();
+  const part = parseFragment(serializeFragment({ graph: { nodes: [], edges: [] }, notes: [note] }));
+  expect(part && notesIn(pasteInto(document, part).document["notes"])).toHaveLength(2);
+  expect(parseFragment('{"nodes": []}')).toBeUndefined();
+  expect(parseFragment("what")).toBeUndefined();
 });

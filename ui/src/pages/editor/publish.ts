@@ -1,12 +1,12 @@
-import { createWorkflow, saveEdit, startWorkflow, type Held } from "../../api/workflows";
+import { createWorkflow, saveEdit, startWorkflow, type LoadedWorkflow } from "../../api/workflows";
 import { Problem } from "../../api/problem";
 import { withMember } from "../../forms/schema";
 import { printExact, type JsonObject } from "../../format/exact";
 import { idOf } from "../../format/id";
-import { renameEnds } from "./renameEnds";
-import { send, type Session } from "./session";
+import { renameConnections } from "./renameConnections";
+import { send, type EditSession } from "./session";
 
-export interface Wanted {
+export interface PublishOptions {
   /** The name of a workflow that has never been published. Its ID is derived from it. */
   readonly name: string;
   readonly note: string;
@@ -14,13 +14,13 @@ export interface Wanted {
 }
 
 /** The result. Publishing and starting succeed or fail independently. */
-export interface Published {
-  readonly held: Held;
+export interface PublishResult {
+  readonly held: LoadedWorkflow;
   readonly notStarted: unknown;
 }
 
 /** The ID of a new workflow. A name without ASCII letters keeps the draft's ID. */
-export const newIdOf = (session: Session, name: string) => idOf(name) || session.id;
+export const newIdOf = (session: EditSession, name: string) => idOf(name) || session.id;
 
 /** Sets the document's ID, and its name if that differs from the ID. */
 function named(document: JsonObject, id: string, name: string): JsonObject {
@@ -29,14 +29,18 @@ function named(document: JsonObject, id: string, name: string): JsonObject {
 }
 
 /** Publishes the first version, with paths and file names that follow the workflow's name. */
-async function create(session: Session, document: JsonObject, { name, note }: Omit<Wanted, "start">) {
+async function create(
+  session: EditSession,
+  document: JsonObject,
+  { name, note }: Omit<PublishOptions, "start">,
+) {
   const [draft, id] = [session.id, newIdOf(session, name)];
   try {
-    await renameEnds(document, draft, draft, id);
+    await renameConnections(document, draft, draft, id);
     return await createWorkflow(printExact(named(document, id, name.trim())), note);
   } catch (error) {
     // The next attempt may use a different name.
-    await renameEnds(document, draft, id, draft);
+    await renameConnections(document, draft, id, draft);
     throw error;
   }
 }
@@ -46,15 +50,15 @@ async function create(session: Session, document: JsonObject, { name, note }: Om
  * 412 and overwrites nothing (D2).
  */
 export async function publish(
-  session: Session,
-  present: Held | undefined,
-  { name, note, start }: Wanted,
-): Promise<Published> {
+  session: EditSession,
+  present: LoadedWorkflow | undefined,
+  { name, note, start }: PublishOptions,
+): Promise<PublishResult> {
   // Save the draft first, in case publishing fails.
   await send(session);
   const { base } = session.kept.getState();
   const { document } = session.draft.getState();
-  let held: Held;
+  let held: LoadedWorkflow;
   if (!present) held = await create(session, document, { name, note });
   else if (present.text !== base.text) throw new Problem(412, {});
   else {

@@ -1,4 +1,4 @@
-import { said } from "../../app/address";
+import { stringParam } from "../../app/searchParams";
 
 /** The editor's URL state. */
 export interface EditorSearch {
@@ -12,8 +12,8 @@ export interface EditorSearch {
 /** Parses the URL state, ignoring invalid values. */
 export function readEditorSearch(search: Record<string, unknown>): EditorSearch {
   return {
-    ...said(search, "node"),
-    ...said(search, "edge"),
+    ...stringParam(search, "node"),
+    ...stringParam(search, "edge"),
     ...(search["settings"] ? { settings: true } : {}),
     ...(search["view"] === "text" ? { view: "text" } : {}),
   };

@@ -1,5 +1,5 @@
 import { create } from "zustand";
-import { dropDraft, keepDraft, readDraft, writeDraft, type KeptDraft } from "../../api/drafts";
+import { deleteDraft, saveDraft, readDraft, writeDraft, type StoredDraft } from "../../api/drafts";
 import { asProblem, type Problem } from "../../api/problem";
 import { draftOf, type DraftStore } from "../../editor/draft";
 import { printExact, type JsonObject } from "../../format/exact";
@@ -12,7 +12,7 @@ export interface Base {
 }
 
 /** The draft state confirmed by the server (D3). */
-export interface Kept {
+export interface SavedState {
   readonly base: Base;
   /** The saved text, or the base version's if there is no draft. */
   readonly text: string;
@@ -22,7 +22,7 @@ export interface Kept {
 }
 
 /** A user's editing session for one workflow. It survives navigation and login expiry. */
-export interface Session {
+export interface EditSession {
   readonly id: string;
   readonly draft: DraftStore;
   readonly kept: ReturnType<typeof keptOf>;
@@ -30,23 +30,28 @@ export interface Session {
   readonly copy: string;
 }
 
-const keptOf = (state: Kept) => create<Kept>(() => state);
+const keptOf = (state: SavedState) => create<SavedState>(() => state);
 
-const sessions = new Map<string, Session>();
+const sessions = new Map<string, EditSession>();
 
 const copyName = (user: string, id: string) => `hermod-draft/${user}/${id}`;
 
 /** The changes that were unsaved when the browser was closed. */
-export function copyOf(user: string, id: string): KeptDraft | undefined {
+export function localBackupOf(user: string, id: string): StoredDraft | undefined {
   const text = localStorage.getItem(copyName(user, id));
   return text === null ? undefined : readDraft(text);
 }
 
 /** The active editing session, if any. */
-export const ongoing = (user: string, id: string) => sessions.get(copyName(user, id));
+export const activeSession = (user: string, id: string) => sessions.get(copyName(user, id));
 
 /** Starts an editing session. */
-export function begin(user: string, id: string, document: JsonObject, kept: Omit<Kept, "failed">): Session {
+export function startSession(
+  user: string,
+  id: string,
+  document: JsonObject,
+  kept: Omit<SavedState, "failed">,
+): EditSession {
   const copy = copyName(user, id);
   const session = { id, copy, draft: draftOf(document), kept: keptOf({ ...kept, failed: undefined }) };
   sessions.set(copy, session);
@@ -54,7 +59,7 @@ export function begin(user: string, id: string, document: JsonObject, kept: Omit
 }
 
 /** Ends the session after publishing or discarding. */
-export function end({ copy }: Session): void {
+export function endSession({ copy }: EditSession): void {
   sessions.delete(copy);
   localStorage.removeItem(copy);
 }
@@ -64,15 +69,15 @@ const PAUSE_MS = 800;
 const RETRY_MS = 3_000;
 
 /** Saves the draft if it has changed. Unsaved changes stay in browser storage. */
-export async function send({ id, draft, kept, copy }: Session): Promise<void> {
+export async function send({ id, draft, kept, copy }: EditSession): Promise<void> {
   const { document } = draft.getState();
   const { base, text: known } = kept.getState();
   const text = printExact(document);
   if (text === known) return;
   localStorage.setItem(copy, writeDraft({ base: base.version, document, changedMs: Date.now() }));
   try {
-    if (text === base.text) await dropDraft(id);
-    else await keepDraft(id, base.version, document);
+    if (text === base.text) await deleteDraft(id);
+    else await saveDraft(id, base.version, document);
     localStorage.removeItem(copy);
     kept.setState({ text, atMs: Date.now(), failed: undefined });
   } catch (error) {
@@ -81,7 +86,7 @@ export async function send({ id, draft, kept, copy }: Session): Promise<void> {
 }
 
 /** Autosaves a draft. The returned function stops autosaving and saves the last change. */
-export function keeping(session: Session): () => void {
+export function autosave(session: EditSession): () => void {
   let timer: ReturnType<typeof setTimeout> | undefined;
   const later = (ms: number) => {
     clearTimeout(timer);

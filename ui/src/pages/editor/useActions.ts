@@ -1,14 +1,14 @@
 import { useQueryClient } from "@tanstack/react-query";
 import { useRef } from "react";
 import { createNamed, type Connector } from "../../api/connections";
-import type { Spot } from "../../canvas/context";
+import type { InsertionPoint } from "../../canvas/context";
 import type { Selection } from "../../canvas/flow";
-import type { Picked } from "../../canvas/walk";
+import type { GraphElement } from "../../canvas/navigation";
 import { workingConfig } from "../../editor/defaults";
 import { onGraph, type DraftStore } from "../../editor/draft";
 import { add, change, insert, remove, rename, type Graph } from "../../editor/graph";
-import type { Kind } from "../../editor/kinds";
-import { inserted, laidOut, type Place } from "../../editor/layout";
+import type { PaletteItem } from "../../editor/kinds";
+import { positionInserted, autoLayout, type CanvasPosition } from "../../editor/layout";
 import { withNotesAlong } from "../../editor/notes";
 import type { JsonObject } from "../../format/exact";
 
@@ -31,7 +31,7 @@ export function useActions(
 
   return {
     refer,
-    add: async (kind: Kind, spot: Spot | undefined, place?: Place) => {
+    add: async (kind: PaletteItem, spot: InsertionPoint | undefined, place?: CanvasPosition) => {
       steps.current += 1;
       const step = `add ${steps.current}`;
       let id = "";
@@ -39,7 +39,7 @@ export function useActions(
         const node = { ...kind.node, ...place };
         const grown = spot && "edge" in spot ? insert(before, spot.edge, node) : add(before, node, spot);
         ({ id } = grown);
-        return spot && "edge" in spot ? inserted(grown.graph, id) : grown.graph;
+        return spot && "edge" in spot ? positionInserted(grown.graph, id) : grown.graph;
       }, step);
       const { connector } = kind;
       const config = connector && workingConfig(connector, workflow);
@@ -55,7 +55,7 @@ export function useActions(
         onAdded(id, connector);
       }
     },
-    tidy: () => moving(laidOut),
+    tidy: () => moving(autoLayout),
     remove: ({ nodes, edges }: Selection) => graph((before) => remove(before, nodes, edges)),
     rename: (id: string, to: string) => graph((before) => rename(before, id, to)),
     configure: (id: string, config: JsonObject, step: string) =>
@@ -66,7 +66,7 @@ export function useActions(
 export type Actions = ReturnType<typeof useActions>;
 
 /** The selected element, if exactly one is selected. */
-export function single({ nodes, edges }: Selection): Picked | undefined {
+export function single({ nodes, edges }: Selection): GraphElement | undefined {
   const [[node], [edge]] = [nodes, edges];
   if (nodes.size + edges.size !== 1) return undefined;
   return node !== undefined ? { node } : edge !== undefined ? { edge } : undefined;

@@ -5,7 +5,7 @@ import type { ProblemAt } from "../../api/problem";
 import { validateBundle } from "../../api/workflows";
 import type { Graph } from "../../editor/graph";
 import { printExact, type JsonObject } from "../../format/exact";
-import { steps } from "../../format/place";
+import { pointerSegments } from "../../format/jsonLocation";
 
 /** Debounce delay before validating the draft. */
 const PAUSE_MS = 400;
@@ -45,7 +45,7 @@ export function fieldOf(pointer: string): string {
 export function problemsByNode(graph: Graph, problems: readonly ProblemAt[]): ReadonlyMap<string, number> {
   const counts = new Map<string, number>();
   for (const { pointer, warning } of problems) {
-    const [list, at] = steps(pointer);
+    const [list, at] = pointerSegments(pointer);
     const node = list === "nodes" ? graph.nodes[Number(at)] : undefined;
     if (node && !warning) counts.set(node.id, (counts.get(node.id) ?? 0) + 1);
   }

@@ -2,15 +2,15 @@ import { useQuery } from "@tanstack/react-query";
 import { useMemo } from "react";
 import { useStore } from "zustand";
 import { connectorsQuery, type Connector } from "../../api/connections";
-import { useEnds } from "../../canvas/useEnds";
-import { pictureOf, type DraftStore } from "../../editor/draft";
+import { useConnections } from "../../canvas/useConnections";
+import { positionedGraphOf, type DraftStore } from "../../editor/draft";
 import type { Graph } from "../../editor/graph";
 import { guarantees, type Guarantee } from "../../editor/guarantee";
 import { isObject, member, scalar, type Json, type JsonObject } from "../../format/exact";
 
 const said = (value: Json | undefined) => scalar(value) || undefined;
 
-export interface Shown {
+export interface DraftView {
   readonly document: JsonObject;
   readonly graph: Graph;
   readonly connectors: readonly Connector[];
@@ -18,11 +18,11 @@ export interface Shown {
 }
 
 /** A draft's document and the state derived from it. */
-export function useGraph(draft: DraftStore): Shown {
+export function useGraph(draft: DraftStore): DraftView {
   const document = useStore(draft, (state) => state.document);
-  const graph = pictureOf(document);
+  const graph = positionedGraphOf(document);
   const { data: connectors = NONE } = useQuery(connectorsQuery);
-  const ends = useEnds(graph);
+  const ends = useConnections(graph);
   const promised = useMemo(() => {
     const types = new Map(graph.nodes.map((node) => [node.id, node.type]));
     const require = document["require"];

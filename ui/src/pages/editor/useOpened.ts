@@ -2,31 +2,31 @@ import { useQuery } from "@tanstack/react-query";
 import { useState } from "react";
 import { draftQuery } from "../../api/drafts";
 import { asProblem } from "../../api/problem";
-import { versionQuery, workflowQuery, type Held } from "../../api/workflows";
-import { useMay, useMe } from "../../app/session";
+import { versionQuery, workflowQuery, type LoadedWorkflow } from "../../api/workflows";
+import { useCan, useMe } from "../../app/session";
 import { printExact, type JsonObject } from "../../format/exact";
-import { begin, copyOf, ongoing, type Session } from "./session";
+import { startSession, localBackupOf, activeSession, type EditSession } from "./session";
 
-export interface Opened {
-  readonly session: Session | undefined;
+export interface OpenedWorkflow {
+  readonly session: EditSession | undefined;
   /** The published workflow; `undefined` if it is new. */
-  readonly held: Held | undefined;
+  readonly held: LoadedWorkflow | undefined;
   readonly error: unknown;
 }
 
 const empty = (id: string): JsonObject => ({ id, nodes: [], edges: [] });
 
 /** Opens the user's draft, or else the published version, or else a new workflow. */
-export function useOpened(id: string): Opened {
+export function useOpened(id: string): OpenedWorkflow {
   const { username } = useMe();
-  const may = useMay()("saveDraft");
-  const [session, setSession] = useState(() => ongoing(username, id));
+  const may = useCan()("saveDraft");
+  const [session, setSession] = useState(() => activeSession(username, id));
   const workflow = useQuery(workflowQuery(id));
   const isNew = workflow.error !== null && asProblem(workflow.error).isMissing;
   const held = isNew ? undefined : workflow.data;
   const draft = useQuery({ ...draftQuery(id), enabled: may && !session });
 
-  const [copy] = useState(() => copyOf(username, id));
+  const [copy] = useState(() => localBackupOf(username, id));
   const kept = copy && copy.changedMs > (draft.data?.changedMs ?? 0) ? copy : draft.data;
   const present = held?.view.version;
   const base = kept ? kept.base : present;
@@ -41,7 +41,7 @@ export function useOpened(id: string): Opened {
       base === undefined ? printExact(empty(id)) : ((base === present ? held?.text : older.data) ?? "");
     const document = kept?.document ?? held?.document ?? empty(id);
     setSession(
-      begin(username, id, document, {
+      startSession(username, id, document, {
         base: { version: base, text },
         text: kept && kept !== copy ? printExact(kept.document) : text,
         atMs: kept?.changedMs,

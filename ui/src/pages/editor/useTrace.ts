@@ -1,8 +1,8 @@
 import { useDebouncedValue } from "@mantine/hooks";
 import { keepPreviousData, useQuery } from "@tanstack/react-query";
-import { api, asWritten, data, own } from "../../api/client";
+import { api, rawBody, data, csrfHeader } from "../../api/client";
 import { asProblem, Problem, type ProblemAt } from "../../api/problem";
-import { withoutFaulty, type Trace } from "../../editor/trace";
+import { withoutInvalidNodes, type Trace } from "../../editor/trace";
 import { printExact, type JsonObject } from "../../format/exact";
 import type { Sample } from "./sample";
 
@@ -18,7 +18,7 @@ const PAUSE_MS = 120;
 const follow = (document: JsonObject, payload: string, signal: AbortSignal) => {
   const { nodes = [], edges = [] } = document;
   const body = printExact({ workflow: { nodes, edges }, message: { payload } });
-  return data(api.POST("/api/workflows/trace", { params: own, ...asWritten(body), signal }));
+  return data(api.POST("/api/workflows/trace", { params: csrfHeader, ...rawBody(body), signal }));
 };
 
 async function traced(document: JsonObject, payload: string, signal: AbortSignal): Promise<Traced> {
@@ -29,7 +29,7 @@ async function traced(document: JsonObject, payload: string, signal: AbortSignal
       return { trace: await follow(rest, payload, signal), problems };
     } catch (error) {
       const { at } = asProblem(error);
-      const less = error instanceof Problem ? withoutFaulty(rest, at) : undefined;
+      const less = error instanceof Problem ? withoutInvalidNodes(rest, at) : undefined;
       if (!less) throw error;
       problems.push(...at);
       rest = less;

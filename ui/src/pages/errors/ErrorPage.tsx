@@ -1,7 +1,7 @@
 import { Code, Stack, Text, Title } from "@mantine/core";
 import { useParams } from "@tanstack/react-router";
-import { Empty } from "../../parts/Empty";
-import { Page } from "../../parts/Page";
+import { Empty } from "../../components/Empty";
+import { Page } from "../../components/Page";
 import { errorText } from "../../text/errors";
 import { blocks, errorPage } from "./pages";
 

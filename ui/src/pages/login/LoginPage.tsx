@@ -5,10 +5,10 @@ import { useState } from "react";
 import { api, data, setCsrf } from "../../api/client";
 import { asProblem } from "../../api/problem";
 import { meQuery, setupQuery } from "../../app/session";
-import { Failure } from "../../parts/Failure";
-import { Said } from "../../parts/Said";
+import { ErrorAlert } from "../../components/ErrorAlert";
+import { ServerMessage } from "../../components/ServerMessage";
 import { text } from "../../text/en";
-import { Door } from "../Door";
+import { AuthLayout } from "../AuthLayout";
 
 export function LoginPage() {
   const { to, expired, refused } = useSearch({ from: "/login" });
@@ -30,10 +30,10 @@ export function LoginPage() {
   const wantsCode = code !== "" || problem?.at.some(({ pointer }) => pointer === "/code");
   const provider = setup?.sign_in_with;
   return (
-    <Door title={text.login.title}>
+    <AuthLayout title={text.login.title}>
       {refused && !login.error && (
         <Alert color="red" role="alert">
-          <Said>{refused}</Said>
+          <ServerMessage>{refused}</ServerMessage>
         </Alert>
       )}
       {provider && (
@@ -84,12 +84,12 @@ export function LoginPage() {
               onChange={(event) => setCode(event.currentTarget.value)}
             />
           )}
-          {login.error && <Failure error={login.error} />}
+          {login.error && <ErrorAlert error={login.error} />}
           <Button type="submit" mt="xs" loading={login.isPending}>
             {text.login.submit}
           </Button>
         </Stack>
       </form>
-    </Door>
+    </AuthLayout>
   );
 }

@@ -6,20 +6,20 @@ import { useNavigate, useSearch } from "@tanstack/react-router";
 import { useState } from "react";
 import { LEVELS } from "../../api/logs";
 import { workflowsQuery } from "../../api/queries";
-import { without } from "../../app/address";
+import { without } from "../../app/searchParams";
 import { useNow } from "../../app/clock";
 import { grouped } from "../../format/numbers";
 import { span } from "../../format/time";
-import { Empty } from "../../parts/Empty";
-import { Failure } from "../../parts/Failure";
-import { Loading } from "../../parts/Loaded";
-import { Page } from "../../parts/Page";
+import { Empty } from "../../components/Empty";
+import { ErrorAlert } from "../../components/ErrorAlert";
+import { Loading } from "../../components/Loaded";
+import { Page } from "../../components/Page";
 import { logs as words } from "../../text/logs";
 import { text } from "../../text/en";
-import { Lines } from "./Lines";
+import { LogLines } from "./LogLines";
 import type { LogSearch } from "./search";
-import { holding } from "./tail";
-import { Then } from "./Then";
+import { linesContaining } from "./tail";
+import { PastLogs } from "./PastLogs";
 import { useTail } from "./useTail";
 
 type Go = (change: (before: LogSearch) => LogSearch) => void;
@@ -35,7 +35,7 @@ export function LogsPage() {
       {search.at === undefined ? (
         <Tailed key={`${search.level ?? ""} ${search.workflow ?? ""}`} search={search} go={go} />
       ) : (
-        <Then search={search} at={search.at} onEnd={() => go((before) => without(before, "at"))} />
+        <PastLogs search={search} at={search.at} onEnd={() => go((before) => without(before, "at"))} />
       )}
     </Page>
   );
@@ -113,11 +113,11 @@ function Filter({ search, go }: { search: LogSearch; go: Go }) {
 
 function Tailed({ search, go }: { search: LogSearch; go: Go }) {
   const { tail, isLoaded, error, lostAtMs, pause, resume, reload } = useTail(search);
-  const shown = holding(tail.lines, search.text ?? "");
-  const fresh = holding(tail.waiting, search.text ?? "").length;
+  const shown = linesContaining(tail.lines, search.text ?? "");
+  const fresh = linesContaining(tail.waiting, search.text ?? "").length;
   return (
     <>
-      {error != null && <Failure error={error} retry={reload} />}
+      {error != null && <ErrorAlert error={error} retry={reload} />}
       {lostAtMs !== undefined && <Lost sinceMs={lostAtMs} />}
       {tail.restarted && (
         <Alert color="blue" p="xs">
@@ -146,7 +146,7 @@ function Tailed({ search, go }: { search: LogSearch; go: Go }) {
       ) : shown.length === 0 ? (
         <None search={search} held={tail.lines.length} go={go} />
       ) : (
-        <Lines lines={shown} follows={tail.follows} pause={pause} resume={resume} />
+        <LogLines lines={shown} follows={tail.follows} pause={pause} resume={resume} />
       )}
     </>
   );

@@ -1,4 +1,4 @@
-import { said } from "../../app/address";
+import { stringParam } from "../../app/searchParams";
 import { LEVELS, type LogFilter, type LogLevel } from "../../api/logs";
 
 /** The page's URL state. */
@@ -16,8 +16,8 @@ export function logSearch(search: Record<string, unknown>): LogSearch {
   const at = Number(search["at"]);
   return {
     ...(isLevel(level) ? { level } : {}),
-    ...said(search, "workflow"),
-    ...said(search, "text"),
+    ...stringParam(search, "workflow"),
+    ...stringParam(search, "text"),
     ...(Number.isSafeInteger(at) && at > 0 ? { at } : {}),
   };
 }

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import type { LogLine } from "../../api/logs";
-import { arrived, caughtUp, EMPTY, HELD_MAX, holding, paused, resumed } from "./tail";
+import { arrived, caughtUp, EMPTY, RETAINED_MAX, linesContaining, paused, resumed } from "./tail";
 
 const line = (sequence: number, message = `line ${sequence}`): LogLine => ({
   sequence,
@@ -29,9 +29,9 @@ test("what is sent twice is shown once: the stream and the question overlap", ()
 });
 
 test("D15: memory is bounded, and what falls out while waiting is told", () => {
-  expect(arrived(EMPTY, lines(0, HELD_MAX + 5)).lines).toHaveLength(HELD_MAX);
-  const waiting = arrived(paused(EMPTY), lines(0, HELD_MAX + 5));
-  expect([waiting.waiting.length, waiting.missed]).toEqual([HELD_MAX, 5]);
+  expect(arrived(EMPTY, lines(0, RETAINED_MAX + 5)).lines).toHaveLength(RETAINED_MAX);
+  const waiting = arrived(paused(EMPTY), lines(0, RETAINED_MAX + 5));
+  expect([waiting.waiting.length, waiting.missed]).toEqual([RETAINED_MAX, 5]);
 });
 
 test("a node that was started anew begins its numbers again", () => {
@@ -42,7 +42,7 @@ test("a node that was started anew begins its numbers again", () => {
 
 test("text is looked for in all that a line says", () => {
   const list = [{ ...line(1, "Sink refuses"), workflow: "orders" }, line(2, "started")];
-  expect(numbers(holding(list, "REFUSES"))).toEqual([1]);
-  expect(numbers(holding(list, "orders"))).toEqual([1]);
-  expect(holding(list, "")).toBe(list);
+  expect(numbers(linesContaining(list, "REFUSES"))).toEqual([1]);
+  expect(numbers(linesContaining(list, "orders"))).toEqual([1]);
+  expect(linesContaining(list, "")).toBe(list);
 });

@@ -1,7 +1,7 @@
 import type { LogLine } from "../../api/logs";
 
 /** Maximum lines kept. The oldest are evicted. */
-export const HELD_MAX = 5000;
+export const RETAINED_MAX = 5000;
 
 /** The visible lines, and those buffered while the tail is paused. */
 export interface Tail {
@@ -35,12 +35,12 @@ function joined(before: readonly LogLine[], more: readonly LogLine[]): readonly 
 export function arrived(tail: Tail, more: readonly LogLine[]): Tail {
   const next = Math.max(tail.next, (more.at(-1)?.sequence ?? -1) + 1);
   if (tail.follows) {
-    return { ...tail, next, lines: joined(tail.lines, more).slice(-HELD_MAX) };
+    return { ...tail, next, lines: joined(tail.lines, more).slice(-RETAINED_MAX) };
   }
   const last = tail.lines.at(-1)?.sequence ?? -1;
   const behind = more.filter((line) => line.sequence > last);
   const waiting = joined(tail.waiting, behind);
-  const over = Math.max(0, waiting.length - HELD_MAX);
+  const over = Math.max(0, waiting.length - RETAINED_MAX);
   return { ...tail, next, waiting: waiting.slice(over), missed: tail.missed + over };
 }
 
@@ -58,7 +58,7 @@ export function resumed(tail: Tail): Tail {
   return {
     ...tail,
     follows: true,
-    lines: joined(tail.lines, tail.waiting).slice(-HELD_MAX),
+    lines: joined(tail.lines, tail.waiting).slice(-RETAINED_MAX),
     waiting: [],
   };
 }
@@ -69,7 +69,7 @@ export function paused(tail: Tail): Tail {
 }
 
 /** The lines that contain a text, ignoring case. */
-export function holding(lines: readonly LogLine[], text: string): readonly LogLine[] {
+export function linesContaining(lines: readonly LogLine[], text: string): readonly LogLine[] {
   const wanted = text.toLowerCase();
   if (wanted === "") return lines;
   return lines.filter((line) =>

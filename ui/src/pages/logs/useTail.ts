@@ -2,7 +2,7 @@ import { useCallback, useEffect, useState } from "react";
 import { logStream, readLogs, type LogFilter, type LogLine } from "../../api/logs";
 import { arrived, caughtUp, EMPTY, paused, resumed, type Tail } from "./tail";
 
-interface Followed {
+interface TailState {
   readonly tail: Tail;
   /** Whether the first lines have loaded. */
   readonly isLoaded: boolean;
@@ -15,10 +15,10 @@ interface Followed {
 }
 
 /** Reconnect delay after an error response. */
-const AGAIN_MS = 3_000;
+const RECONNECT_MS = 3_000;
 
 /** Tails the node's log over a dedicated stream that closes on unmount. */
-export function useTail({ level, workflow }: LogFilter): Followed {
+export function useTail({ level, workflow }: LogFilter): TailState {
   const [tail, setTail] = useState(EMPTY);
   const [isLoaded, setLoaded] = useState(false);
   const [error, setError] = useState<unknown>();
@@ -62,7 +62,7 @@ export function useTail({ level, workflow }: LogFilter): Followed {
         // An error response closes the stream permanently. The request reveals the reason.
         if (source?.readyState !== EventSource.CLOSED) return;
         void ask();
-        timer = setTimeout(open, AGAIN_MS);
+        timer = setTimeout(open, RECONNECT_MS);
       };
       source.addEventListener("logs", (event: MessageEvent<string>) => {
         const lines = JSON.parse(event.data) as LogLine[];

@@ -2,10 +2,10 @@ import { Button, PasswordInput, Stack } from "@mantine/core";
 import { notifications } from "@mantine/notifications";
 import { useMutation } from "@tanstack/react-query";
 import { useState } from "react";
-import { changePassword } from "../../api/people";
+import { changePassword } from "../../api/users";
 import { useMe } from "../../app/session";
-import { Failure } from "../../parts/Failure";
-import { profileText } from "../../text/people";
+import { ErrorAlert } from "../../components/ErrorAlert";
+import { profileText } from "../../text/users";
 
 /** Changes the current user's password. */
 export function PasswordForm() {
@@ -48,7 +48,7 @@ export function PasswordForm() {
           value={next}
           onChange={(event) => setNext(event.currentTarget.value)}
         />
-        {change.error && <Failure error={change.error} />}
+        {change.error && <ErrorAlert error={change.error} />}
         <Button type="submit" variant="default" loading={change.isPending} style={{ alignSelf: "start" }}>
           {words.submit}
         </Button>

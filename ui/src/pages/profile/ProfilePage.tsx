@@ -1,11 +1,11 @@
 import { Paper, SimpleGrid, Stack, Text, Title } from "@mantine/core";
 import type { ReactNode } from "react";
 import { useMe } from "../../app/session";
-import { Facts } from "../../parts/Facts";
-import { Page } from "../../parts/Page";
-import { profileText } from "../../text/people";
+import { Facts } from "../../components/Facts";
+import { Page } from "../../components/Page";
+import { profileText } from "../../text/users";
 import { PasswordForm } from "./PasswordForm";
-import { SecondFactor } from "./SecondFactor";
+import { TwoFactor } from "./TwoFactor";
 import { Sessions } from "./Sessions";
 import { Tokens } from "./Tokens";
 
@@ -29,7 +29,7 @@ export function ProfilePage() {
           <PasswordForm />
         </Section>
         <Section title={profileText.factor.title} hint={profileText.factor.hint}>
-          <SecondFactor />
+          <TwoFactor />
         </Section>
       </SimpleGrid>
       <Section title={profileText.sessions.title} hint={profileText.sessions.hint}>

@@ -4,15 +4,15 @@ import { notifications } from "@mantine/notifications";
 import { useMutation, useQuery, useQueryClient } from "@tanstack/react-query";
 import { useNavigate } from "@tanstack/react-router";
 import { setCsrf } from "../../api/client";
-import { endSession, logOutEverywhere, sessionsQuery, type Session } from "../../api/people";
+import { endSession, logOutEverywhere, sessionsQuery, type Session } from "../../api/users";
 import { closeStream } from "../../app/live";
 import { useMe } from "../../app/session";
-import { Confirm } from "../../parts/Confirm";
-import { Failure } from "../../parts/Failure";
-import { Loaded } from "../../parts/Loaded";
-import { StackTable, type Column } from "../../parts/StackTable";
-import { Ago } from "../../parts/Time";
-import { profileText } from "../../text/people";
+import { Confirm } from "../../components/Confirm";
+import { ErrorAlert } from "../../components/ErrorAlert";
+import { Loaded } from "../../components/Loaded";
+import { StackTable, type Column } from "../../components/StackTable";
+import { Ago } from "../../components/Time";
+import { profileText } from "../../text/users";
 
 const words = profileText.sessions;
 
@@ -67,7 +67,7 @@ export function Sessions() {
           />
         )}
       </Loaded>
-      {end.error && <Failure error={end.error} />}
+      {end.error && <ErrorAlert error={end.error} />}
       <Everywhere />
     </>
   );

@@ -14,16 +14,16 @@ import {
 import { IconAlertTriangle } from "@tabler/icons-react";
 import { useMutation, useQueryClient } from "@tanstack/react-query";
 import { useState } from "react";
-import { makeToken, rolesUpTo, tokensQuery, type Role, type Scope } from "../../api/people";
+import { createToken, rolesUpTo, tokensQuery, type Role, type Scope } from "../../api/users";
 import { useMe } from "../../app/session";
-import { Failure } from "../../parts/Failure";
-import { FormDialog } from "../../parts/FormDialog";
+import { ErrorAlert } from "../../components/ErrorAlert";
+import { FormDialog } from "../../components/FormDialog";
 import { text } from "../../text/en";
-import { profileText } from "../../text/people";
+import { profileText } from "../../text/users";
 
 const words = profileText.tokens;
 
-type End = keyof typeof words.ends;
+type Expiration = keyof typeof words.ends;
 const AREAS = Object.entries(words.areas).map(([value, label]) => ({ value, label }));
 const ENDS = Object.entries(words.ends).map(([value, label]) => ({ value, label }));
 
@@ -34,12 +34,12 @@ export function TokenDialog({ onClose }: { onClose: () => void }) {
   const [name, setName] = useState("");
   const [role, setRole] = useState<Role>("Viewer");
   const [scopes, setScopes] = useState<Scope[]>([]);
-  const [end, setEnd] = useState<End>("90");
+  const [end, setEnd] = useState<Expiration>("90");
   const make = useMutation({
     // The token must not outlive this dialog in the cache.
     gcTime: 0,
     mutationFn: () =>
-      makeToken({
+      createToken({
         name,
         role,
         expires_in_days: end === "never" ? null : Number(end),
@@ -47,7 +47,7 @@ export function TokenDialog({ onClose }: { onClose: () => void }) {
       }),
     onSuccess: () => client.invalidateQueries({ queryKey: tokensQuery.queryKey }),
   });
-  if (make.data) return <Once token={make.data.token} onClose={onClose} />;
+  if (make.data) return <NewToken token={make.data.token} onClose={onClose} />;
   return (
     <FormDialog
       title={words.add}
@@ -86,15 +86,15 @@ export function TokenDialog({ onClose }: { onClose: () => void }) {
         label={words.end}
         data={ENDS}
         value={end}
-        onChange={(event) => setEnd(event.currentTarget.value as End)}
+        onChange={(event) => setEnd(event.currentTarget.value as Expiration)}
       />
-      {make.error && <Failure error={make.error} />}
+      {make.error && <ErrorAlert error={make.error} />}
     </FormDialog>
   );
 }
 
 /** Shows the token. Only the button closes the dialog, because the token cannot be shown again. */
-function Once({ token, onClose }: { token: string; onClose: () => void }) {
+function NewToken({ token, onClose }: { token: string; onClose: () => void }) {
   return (
     <Modal
       opened

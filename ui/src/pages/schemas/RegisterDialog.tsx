@@ -3,8 +3,8 @@ import { notifications } from "@mantine/notifications";
 import { useMutation, useQueryClient } from "@tanstack/react-query";
 import { useState } from "react";
 import { COMPATIBILITIES, registerSchema, SCHEMA_TYPES, type SchemaView } from "../../api/schemas";
-import { Failure } from "../../parts/Failure";
-import { FormDialog } from "../../parts/FormDialog";
+import { ErrorAlert } from "../../components/ErrorAlert";
+import { FormDialog } from "../../components/FormDialog";
 import { schemaText as text } from "../../text/schemas";
 
 /** Registers a schema or a new version. */
@@ -86,7 +86,7 @@ export function RegisterDialog({
         value={owner}
         onChange={(event) => setOwner(event.currentTarget.value)}
       />
-      {register.error && <Failure error={register.error} />}
+      {register.error && <ErrorAlert error={register.error} />}
     </FormDialog>
   );
 }

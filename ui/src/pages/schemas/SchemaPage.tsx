@@ -13,11 +13,11 @@ import {
 } from "../../api/schemas";
 import { parseExact, printExact } from "../../format/exact";
 import { Diff } from "../../forms/Diff";
-import { ActionButton } from "../../parts/Action";
-import { Confirm } from "../../parts/Confirm";
-import { Loaded } from "../../parts/Loaded";
-import { Page } from "../../parts/Page";
-import { Ago } from "../../parts/Time";
+import { ActionButton } from "../../components/Action";
+import { Confirm } from "../../components/Confirm";
+import { Loaded } from "../../components/Loaded";
+import { Page } from "../../components/Page";
+import { Ago } from "../../components/Time";
 import { text as base } from "../../text/en";
 import { schemaText as text } from "../../text/schemas";
 import { RegisterDialog } from "./RegisterDialog";

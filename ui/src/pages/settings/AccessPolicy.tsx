@@ -14,8 +14,8 @@ import { notifications } from "@mantine/notifications";
 import { useMutation, useQuery, useQueryClient } from "@tanstack/react-query";
 import { useState } from "react";
 import { DEFAULT_TAG, saveSetting, settingsQuery, type Setting } from "../../api/settings";
-import { Failure } from "../../parts/Failure";
-import { Loaded } from "../../parts/Loaded";
+import { ErrorAlert } from "../../components/ErrorAlert";
+import { Loaded } from "../../components/Loaded";
 import { accessPolicyText as words } from "../../text/accessPolicy";
 
 const NAME = "access_policy";
@@ -106,7 +106,7 @@ function PolicyForm({ setting }: { setting: Setting | undefined }) {
             {words.save}
           </Button>
         </Group>
-        {save.error && <Failure error={save.error} />}
+        {save.error && <ErrorAlert error={save.error} />}
       </Stack>
     </form>
   );

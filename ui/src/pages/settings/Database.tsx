@@ -2,8 +2,8 @@ import { Button, Group, Text } from "@mantine/core";
 import { useMutation, useQuery, useQueryClient } from "@tanstack/react-query";
 import { useState } from "react";
 import { pendingDatabaseQuery, saveDatabase } from "../../api/settings";
-import { Facts } from "../../parts/Facts";
-import { Failure } from "../../parts/Failure";
+import { Facts } from "../../components/Facts";
+import { ErrorAlert } from "../../components/ErrorAlert";
 import { settingsText } from "../../text/settings";
 import { ChangeNotice, DatabaseDialog } from "./DatabaseDialog";
 
@@ -31,7 +31,7 @@ export function Database({ current }: { current: { type: string; conn: string } 
         {words.hint}
       </Text>
       {pending && <ChangeNotice title={words.pending(pending.type, pending.conn)} change={pending} />}
-      {cancel.error && <Failure error={cancel.error} />}
+      {cancel.error && <ErrorAlert error={cancel.error} />}
       <Group gap="xs">
         <Button variant="default" onClick={() => setEditing(true)}>
           {words.change}

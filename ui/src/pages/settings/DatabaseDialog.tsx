@@ -3,9 +3,9 @@ import { notifications } from "@mantine/notifications";
 import { useMutation, useQueryClient } from "@tanstack/react-query";
 import { useState } from "react";
 import { pendingDatabaseQuery, saveDatabase, testDatabase, type DatabaseChange } from "../../api/settings";
-import { Failure } from "../../parts/Failure";
-import { FormDialog } from "../../parts/FormDialog";
-import { Said } from "../../parts/Said";
+import { ErrorAlert } from "../../components/ErrorAlert";
+import { FormDialog } from "../../components/FormDialog";
+import { ServerMessage } from "../../components/ServerMessage";
 import { text } from "../../text/en";
 import { settingsText } from "../../text/settings";
 
@@ -22,7 +22,7 @@ export function ChangeNotice({ title, change }: { title: string; change: Databas
       <Stack gap="xs">
         {[change.message, ...change.warnings].map((line) => (
           <Text key={line} size="sm">
-            <Said>{line}</Said>
+            <ServerMessage>{line}</ServerMessage>
           </Text>
         ))}
       </Stack>
@@ -84,7 +84,7 @@ export function DatabaseDialog({
         />
       )}
       {test.data && <ChangeNotice title={words.tested} change={test.data} />}
-      {error && <Failure error={error} />}
+      {error && <ErrorAlert error={error} />}
     </FormDialog>
   );
 }

@@ -4,8 +4,8 @@ import { useMutation, useQuery, useQueryClient } from "@tanstack/react-query";
 import { useState } from "react";
 import { testNotifications, type TestResult } from "../../api/alerts";
 import { DEFAULT_TAG, isSecret, saveSetting, settingsQuery, type Setting } from "../../api/settings";
-import { Failure } from "../../parts/Failure";
-import { Loaded } from "../../parts/Loaded";
+import { ErrorAlert } from "../../components/ErrorAlert";
+import { Loaded } from "../../components/Loaded";
 import { alertsText } from "../../text/alerts";
 import { draftOf, shownOf, type Draft } from "./notification";
 
@@ -93,8 +93,8 @@ function Form({ setting }: { setting: Setting | undefined }) {
             {words.test}
           </Button>
         </Group>
-        {save.error && <Failure error={save.error} />}
-        {test.error && <Failure error={test.error} />}
+        {save.error && <ErrorAlert error={save.error} />}
+        {test.error && <ErrorAlert error={test.error} />}
         {test.data && <Results results={test.data.results} />}
       </Stack>
     </form>

@@ -1,7 +1,7 @@
 import { notifications } from "@mantine/notifications";
 import { useMutation, useQueryClient } from "@tanstack/react-query";
 import { removeSetting, settingsQuery, type Setting } from "../../api/settings";
-import { Confirm } from "../../parts/Confirm";
+import { Confirm } from "../../components/Confirm";
 import { settingsText } from "../../text/settings";
 
 /** Resets a setting to its default. */

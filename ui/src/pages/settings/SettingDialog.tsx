@@ -14,10 +14,10 @@ import {
   shown,
   type Setting,
 } from "../../api/settings";
-import { changesOf } from "../../parts/changes";
-import { ChangedValues, Conflict } from "../../parts/Conflict";
-import { Failure } from "../../parts/Failure";
-import { FormDialog } from "../../parts/FormDialog";
+import { changesOf } from "../../components/changes";
+import { ChangedValues, Conflict } from "../../components/Conflict";
+import { ErrorAlert } from "../../components/ErrorAlert";
+import { FormDialog } from "../../components/FormDialog";
 import { text } from "../../text/en";
 import { settingsText } from "../../text/settings";
 
@@ -123,7 +123,7 @@ export function SettingDialog({ setting, onClose }: { setting: Setting | undefin
           <ChangedValues changes={changesOf(began ?? { ...theirs, value: "" }, theirs, FIELDS)} />
         </Conflict>
       ) : (
-        save.error && <Failure error={save.error} />
+        save.error && <ErrorAlert error={save.error} />
       )}
     </FormDialog>
   );

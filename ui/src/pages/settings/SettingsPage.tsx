@@ -2,10 +2,10 @@ import { Paper, SimpleGrid, Stack, Title } from "@mantine/core";
 import { useQuery } from "@tanstack/react-query";
 import type { ReactNode } from "react";
 import { databaseQuery, nodeQuery } from "../../api/settings";
-import { Facts } from "../../parts/Facts";
-import { Loaded } from "../../parts/Loaded";
-import { Needs } from "../../parts/Needs";
-import { Page } from "../../parts/Page";
+import { Facts } from "../../components/Facts";
+import { Loaded } from "../../components/Loaded";
+import { RequirePermission } from "../../components/RequirePermission";
+import { Page } from "../../components/Page";
 import { settingsText } from "../../text/settings";
 import { AccessPolicy } from "./AccessPolicy";
 import { Database } from "./Database";
@@ -16,7 +16,7 @@ import { SettingsList } from "./SettingsList";
 export function SettingsPage() {
   return (
     <Page title={settingsText.title}>
-      <Needs operation="listSettings" role="Administrator">
+      <RequirePermission operation="listSettings" role="Administrator">
         <SimpleGrid cols={{ base: 1, md: 2 }}>
           <Node />
           <Store />
@@ -24,7 +24,7 @@ export function SettingsPage() {
         <Notifications />
         <AccessPolicy />
         <SettingsList />
-      </Needs>
+      </RequirePermission>
     </Page>
   );
 }

@@ -4,9 +4,9 @@ import { useLocation, useNavigate } from "@tanstack/react-router";
 import { useState } from "react";
 import { api, data, setCsrf } from "../../api/client";
 import { meQuery, setupQuery } from "../../app/session";
-import { Failure } from "../../parts/Failure";
+import { ErrorAlert } from "../../components/ErrorAlert";
 import { text } from "../../text/en";
-import { Door } from "../Door";
+import { AuthLayout } from "../AuthLayout";
 
 export function SetupPage() {
   // The token is in the URL fragment, which is never sent to a server.
@@ -26,7 +26,7 @@ export function SetupPage() {
     },
   });
   return (
-    <Door title={text.setup.title}>
+    <AuthLayout title={text.setup.title}>
       <form
         onSubmit={(event) => {
           event.preventDefault();
@@ -63,12 +63,12 @@ export function SetupPage() {
             value={password}
             onChange={(event) => setPassword(event.currentTarget.value)}
           />
-          {setUp.error && <Failure error={setUp.error} />}
+          {setUp.error && <ErrorAlert error={setUp.error} />}
           <Button type="submit" mt="xs" loading={setUp.isPending}>
             {text.setup.submit}
           </Button>
         </Stack>
       </form>
-    </Door>
+    </AuthLayout>
   );
 }

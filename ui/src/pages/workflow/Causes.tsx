@@ -2,10 +2,10 @@ import { Button, Group, List, Text } from "@mantine/core";
 import { useNow } from "../../app/clock";
 import { useNameOf } from "../../app/names";
 import { ago } from "../../format/time";
-import { CodeLink } from "../../parts/CodeLink";
-import { LinkAnchor } from "../../parts/LinkAnchor";
-import { Said } from "../../parts/Said";
-import type { Cause } from "../../status/causes";
+import { CodeLink } from "../../components/CodeLink";
+import { LinkAnchor } from "../../components/LinkAnchor";
+import { ServerMessage } from "../../components/ServerMessage";
+import type { BlockingError } from "../../status/causes";
 import { liveText } from "../../text/live";
 
 const text = liveText.causes;
@@ -18,8 +18,8 @@ export function Causes({
   causes,
   onShow,
 }: {
-  causes: readonly Cause[];
-  onShow: ((cause: Cause) => void) | undefined;
+  causes: readonly BlockingError[];
+  onShow: ((cause: BlockingError) => void) | undefined;
 }) {
   const nameOf = useNameOf();
   if (causes.length === 0) return null;
@@ -36,7 +36,7 @@ export function Causes({
                 {text.at[cause.at]} {nameOf(cause.at, cause.id)}
               </b>
               {": "}
-              <Said>{cause.reason}</Said>
+              <ServerMessage>{cause.reason}</ServerMessage>
             </Text>
           )}
           <Group gap="sm">
@@ -61,7 +61,7 @@ export function Causes({
   );
 }
 
-function When({ cause: { sinceMs, latestMs, times } }: { cause: Cause }) {
+function When({ cause: { sinceMs, latestMs, times } }: { cause: BlockingError }) {
   const now = useNow();
   const parts = [
     sinceMs === undefined ? "" : `${text.first} ${ago(sinceMs, now)}`,

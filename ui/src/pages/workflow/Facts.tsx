@@ -1,20 +1,20 @@
 import { Text } from "@mantine/core";
 import { useQuery } from "@tanstack/react-query";
 import { memo, type ReactNode } from "react";
-import { versionsQuery, type Held } from "../../api/workflows";
+import { versionsQuery, type LoadedWorkflow } from "../../api/workflows";
 import { useLive } from "../../app/live";
 import { count, grouped, rate } from "../../format/numbers";
-import { Ago, At } from "../../parts/Time";
+import { Ago, At } from "../../components/Time";
 import { workflowText } from "../../text/workflows";
 import classes from "./live.module.css";
 
 const text = workflowText.facts;
 
 /** The saved version, live version and owner, laid out compactly. */
-export function Facts({ held }: { held: Held }) {
+export function Facts({ held }: { held: LoadedWorkflow }) {
   const { view } = held;
-  const pulse = useLive((live) => live.pulses[view.id]);
-  const status = pulse?.status ?? view.status;
+  const metrics = useLive((live) => live.metricsByWorkflow[view.id]);
+  const status = metrics?.status ?? view.status;
   const { data: versions } = useQuery(versionsQuery(view.id));
   const saved = versions?.data.find((each) => each.version === view.version);
   const runs = view.active ? status?.version : undefined;
@@ -29,7 +29,7 @@ export function Facts({ held }: { held: Held }) {
     [text.owner, view.owner ?? view.owner_id ?? "–"],
     [text.epoch, grouped(view.epoch)],
     [text.lease, <At key="lease" ms={view.lease_until} />],
-    [text.in, rate(pulse?.inRate)],
+    [text.in, rate(metrics?.inRate)],
     [text.buffered, count(status?.buffered)],
     [text.reported, <Ago key="reported" ms={status?.at_ms} />],
   ];

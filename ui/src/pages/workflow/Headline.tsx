@@ -1,39 +1,41 @@
 import { Group, Paper, Stack, Text } from "@mantine/core";
 import type { Workflow } from "../../api/workflows";
-import { useJudged } from "../../app/verdicts";
+import { useSummarized } from "../../app/summaries";
 import type { Graph } from "../../editor/graph";
-import { Said } from "../../parts/Said";
-import { causes, type Cause } from "../../status/causes";
-import { StandingBadge } from "../../status/StandingBadge";
+import { ServerMessage } from "../../components/ServerMessage";
+import { causes, type BlockingError } from "../../status/causes";
+import { HealthBadge } from "../../status/HealthBadge";
 import { Causes } from "./Causes";
-import { Undelivered } from "./Undelivered";
-import { useGo } from "./useGo";
+import { DeadLetterSummary } from "./DeadLetterSummary";
+import { useWorkflowNavigation } from "./useWorkflowNavigation";
 
 /** The workflow's status summary, followed by its current errors. */
 export function Headline({ workflow, graph }: { workflow: Workflow; graph: Graph }) {
-  const [judged] = useJudged([workflow]);
-  const { open } = useGo(workflow.id);
-  if (!judged) return null;
-  const { verdict, pulse } = judged;
-  const status = pulse?.status ?? workflow.status;
-  const show = (cause: Cause) => {
+  const [summarized] = useSummarized([workflow]);
+  const { open } = useWorkflowNavigation(workflow.id);
+  if (!summarized) return null;
+  const { statusSummary, metrics } = summarized;
+  const status = metrics?.status ?? workflow.status;
+  const show = (cause: BlockingError) => {
     const node = graph.nodes.find((each) => each.type === cause.at && each.ref_id === cause.id);
     if (node) open({ node: node.id });
   };
   return (
-    <Paper withBorder p="sm" data-standing={verdict.standing} data-testid="headline">
+    <Paper withBorder p="sm" data-standing={statusSummary.health} data-testid="headline">
       <Stack gap="xs">
         <Group gap="xs">
           {/* Only the status is announced, because the adjacent metrics change constantly. */}
           <span role="status">
-            <StandingBadge standing={verdict.standing} />
+            <HealthBadge health={statusSummary.health} />
           </span>
           <Text style={{ flex: 1, minWidth: 260, overflowWrap: "anywhere" }}>
-            <Said>{verdict.detail}</Said>
+            <ServerMessage>{statusSummary.detail}</ServerMessage>
           </Text>
         </Group>
         {status && workflow.active && <Causes causes={causes(status)} onShow={show} />}
-        {status?.dead_letters ? <Undelivered workflow={workflow.id} letters={status.dead_letters} /> : null}
+        {status?.dead_letters ? (
+          <DeadLetterSummary workflow={workflow.id} letters={status.dead_letters} />
+        ) : null}
       </Stack>
     </Paper>
   );

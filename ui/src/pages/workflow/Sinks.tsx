@@ -9,24 +9,24 @@ import { useNameOf } from "../../app/names";
 import { namesOf } from "../../format/connection";
 import { count, grouped, rate } from "../../format/numbers";
 import { span } from "../../format/time";
-import { LinkAnchor } from "../../parts/LinkAnchor";
-import { Said } from "../../parts/Said";
-import { StackTable, type Column } from "../../parts/StackTable";
-import { doingOf } from "../../status/ends";
-import { StandingBadge } from "../../status/StandingBadge";
+import { LinkAnchor } from "../../components/LinkAnchor";
+import { ServerMessage } from "../../components/ServerMessage";
+import { StackTable, type Column } from "../../components/StackTable";
+import { usageOf } from "../../status/connectionUsage";
+import { HealthBadge } from "../../status/HealthBadge";
 import type { Status } from "../../status/states";
-import { handsText } from "../../text/hands";
+import { sinkControlsText } from "../../text/sinkControls";
 import { workflowText } from "../../text/workflows";
-import { Hands } from "./Hands";
+import { SinkControls } from "./SinkControls";
 
 const text = workflowText.sinks;
 type SinkState = Status["sinks"][number];
 
 /** Each sink's backlog, throughput and error. */
 export function Sinks({ workflow }: { workflow: Workflow }) {
-  const pulse = useLive((live) => live.pulses[workflow.id]);
+  const metrics = useLive((live) => live.metricsByWorkflow[workflow.id]);
   const now = useNow();
-  const status = pulse?.status ?? workflow.status;
+  const status = metrics?.status ?? workflow.status;
   const sinks = status?.sinks ?? [];
   const nameOf = useNameOf();
   const columns: readonly Column<SinkState>[] = [
@@ -44,7 +44,7 @@ export function Sinks({ workflow }: { workflow: Workflow }) {
       end: true,
       cell: (sink) => (sink.oldest_ms == null ? "–" : span(now - sink.oldest_ms)),
     },
-    { key: "rate", label: text.rate, end: true, cell: (sink) => rate(pulse?.outRates[sink.id]) },
+    { key: "rate", label: text.rate, end: true, cell: (sink) => rate(metrics?.outRates[sink.id]) },
     { key: "delivered", label: text.delivered, end: true, cell: (sink) => grouped(sink.delivered) },
     {
       key: "hands",
@@ -54,7 +54,12 @@ export function Sinks({ workflow }: { workflow: Workflow }) {
       width: 44,
       cell: (sink) =>
         workflow.active && (
-          <Hands workflow={workflow.id} sink={sink} name={nameOf("sink", sink.id)} next={status?.next} />
+          <SinkControls
+            workflow={workflow.id}
+            sink={sink}
+            name={nameOf("sink", sink.id)}
+            next={status?.next}
+          />
         ),
     },
   ];
@@ -88,14 +93,14 @@ const Name = memo(function Name({ id, type }: Pick<SinkState, "id" | "type">) {
 
 /** A sink's state, and its error if it is not writing. */
 function State({ status, sink }: { status: Status; sink: SinkState }) {
-  const { standing, reason } = doingOf(status, sink, useNow());
-  const said = sink.paused ? handsText.paused : (reason ?? (sink.lagging ? text.lagging : undefined));
+  const { health, reason } = usageOf(status, sink, useNow());
+  const said = sink.paused ? sinkControlsText.paused : (reason ?? (sink.lagging ? text.lagging : undefined));
   return (
     <div>
-      <StandingBadge standing={standing} />
+      <HealthBadge health={health} />
       {said !== undefined && (
         <Text size="sm" style={{ overflowWrap: "anywhere" }}>
-          <Said>{said}</Said>
+          <ServerMessage>{said}</ServerMessage>
         </Text>
       )}
     </div>

@@ -1,13 +1,13 @@
 import { Group } from "@mantine/core";
-import type { Held } from "../../api/workflows";
+import type { LoadedWorkflow } from "../../api/workflows";
 import { JsonText } from "../../forms/JsonText";
-import { LinkAnchor } from "../../parts/LinkAnchor";
+import { LinkAnchor } from "../../components/LinkAnchor";
 import { workflowText } from "../../text/workflows";
 
 const text = workflowText.text;
 
 /** The published document as JSON, with a link to edit it in the editor. */
-export function TextEdit({ held }: { held: Held }) {
+export function TextEdit({ held }: { held: LoadedWorkflow }) {
   return (
     <>
       <Group justify="flex-end">

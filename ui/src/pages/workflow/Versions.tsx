@@ -4,12 +4,18 @@ import { useMutation, useQuery, useQueryClient } from "@tanstack/react-query";
 import { useNavigate } from "@tanstack/react-router";
 import { useState } from "react";
 import { asProblem } from "../../api/problem";
-import { rollBack, versionQuery, versionsQuery, type Held, type Version } from "../../api/workflows";
-import { ActionButton } from "../../parts/Action";
-import { Confirm } from "../../parts/Confirm";
+import {
+  rollBack,
+  versionQuery,
+  versionsQuery,
+  type LoadedWorkflow,
+  type Version,
+} from "../../api/workflows";
+import { ActionButton } from "../../components/Action";
+import { Confirm } from "../../components/Confirm";
 import { Diff } from "../../forms/Diff";
-import { Loaded } from "../../parts/Loaded";
-import { Ago } from "../../parts/Time";
+import { Loaded } from "../../components/Loaded";
+import { Ago } from "../../components/Time";
 import { workflowText } from "../../text/workflows";
 import type { WorkflowSearch } from "./search";
 
@@ -21,7 +27,7 @@ export function Versions({
   runs,
   search,
 }: {
-  held: Held;
+  held: LoadedWorkflow;
   runs: number | null | undefined;
   search: WorkflowSearch;
 }) {
@@ -74,7 +80,7 @@ export function Versions({
                     <Table.Td>{each.author}</Table.Td>
                     <Table.Td style={{ overflowWrap: "anywhere" }}>{each.message || "–"}</Table.Td>
                     <Table.Td>
-                      <Ways {...row(each)} />
+                      <VersionActions {...row(each)} />
                     </Table.Td>
                   </Table.Tr>
                 ))}
@@ -92,7 +98,7 @@ export function Versions({
                   <Text size="sm" style={{ overflowWrap: "anywhere" }}>
                     {each.message || "–"}
                   </Text>
-                  <Ways {...row(each)} />
+                  <VersionActions {...row(each)} />
                 </Card>
               ))}
             </Stack>
@@ -135,7 +141,7 @@ function Marks({ version, saved, runs }: RowProps) {
   );
 }
 
-function Ways({ version, saved, onCompare, onRollBack }: RowProps) {
+function VersionActions({ version, saved, onCompare, onRollBack }: RowProps) {
   if (saved) return null;
   return (
     <Group gap="xs" justify="flex-end">

@@ -2,26 +2,26 @@ import { Button, Tabs } from "@mantine/core";
 import { useQuery } from "@tanstack/react-query";
 import { useNavigate, useParams, useSearch } from "@tanstack/react-router";
 import { lazy, Suspense, useEffect, useMemo, useState } from "react";
-import { workflowQuery, type Held, type Workflow } from "../../api/workflows";
+import { workflowQuery, type LoadedWorkflow, type Workflow } from "../../api/workflows";
 import { useLive, watch } from "../../app/live";
 import { graphOf } from "../../editor/graph";
 import { member, scalar } from "../../format/exact";
-import { ActionButton } from "../../parts/Action";
-import { Failure } from "../../parts/Failure";
-import { Labels } from "../../parts/labels/Labels";
-import { Loaded, Loading } from "../../parts/Loaded";
-import { Page } from "../../parts/Page";
+import { ActionButton } from "../../components/Action";
+import { ErrorAlert } from "../../components/ErrorAlert";
+import { Labels } from "../../components/labels/Labels";
+import { Loaded, Loading } from "../../components/Loaded";
+import { Page } from "../../components/Page";
 import { text as base } from "../../text/en";
 import { workflowText as text } from "../../text/workflows";
 import { DeleteDialog } from "../workflows/DeleteDialog";
 import { useExport } from "../workflows/export";
 import { StartStop } from "../workflows/StartStop";
-import { Copying } from "./copying/Copying";
-import { Entry } from "./Entry";
+import { SnapshotStatus } from "./snapshot/SnapshotStatus";
+import { SourceEndpoints } from "./SourceEndpoints";
 import { Facts } from "./Facts";
 import { Headline } from "./Headline";
-import { Known } from "./Known";
-import { Live } from "./Live";
+import { SavedVersionProblems } from "./SavedVersionProblems";
+import { LiveView } from "./LiveView";
 import { TABS, type Tab, type WorkflowSearch } from "./search";
 
 const Messages = lazy(() => import("./messages/Messages").then((module) => ({ default: module.Messages })));
@@ -46,11 +46,11 @@ export function WorkflowPage() {
   );
 }
 
-function Whole({ held, search }: { held: Held; search: WorkflowSearch }) {
+function Whole({ held, search }: { held: LoadedWorkflow; search: WorkflowSearch }) {
   const { id, status } = held.view;
   const navigate = useNavigate();
   const graph = useMemo(() => graphOf(held.document), [held.document]);
-  const runs = useLive((live) => live.pulses[id]?.status.version);
+  const runs = useLive((live) => live.metricsByWorkflow[id]?.status.version);
   const { tab = "live" } = search;
   const show = (next: Tab) =>
     void navigate({
@@ -64,7 +64,7 @@ function Whole({ held, search }: { held: Held; search: WorkflowSearch }) {
       <Labels kind="workflows" id={id} document={held.document} />
       <Headline workflow={held.view} graph={graph} />
       <Facts held={held} />
-      <Copying workflow={held.view} graph={graph} />
+      <SnapshotStatus workflow={held.view} graph={graph} />
       <Tabs
         value={tab}
         onChange={(next) => {
@@ -81,10 +81,10 @@ function Whole({ held, search }: { held: Held; search: WorkflowSearch }) {
           ))}
         </Tabs.List>
         <Tabs.Panel value="live">
-          <Live held={held} search={search}>
-            <Entry workflow={held.view} document={held.document} />
-            <Known held={held} />
-          </Live>
+          <LiveView held={held} search={search}>
+            <SourceEndpoints workflow={held.view} document={held.document} />
+            <SavedVersionProblems held={held} />
+          </LiveView>
         </Tabs.Panel>
         <Tabs.Panel value="messages">
           <Suspense fallback={<Loading />}>
@@ -125,7 +125,7 @@ function Actions({ workflow }: { workflow: Workflow }) {
       <ActionButton operation="deleteWorkflow" variant="default" onClick={() => setDeleting(workflow)}>
         {base.action.delete}
       </ActionButton>
-      {download.error && <Failure error={download.error} />}
+      {download.error && <ErrorAlert error={download.error} />}
       {deleting && (
         <DeleteDialog
           workflow={deleting}

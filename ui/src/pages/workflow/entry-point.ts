@@ -41,20 +41,20 @@ export function entryPoint(source: JsonObject): EntryPoint | undefined {
 type Address = Schemas["SourceAddress"];
 
 /** The page's location. */
-interface Here {
+interface PageLocation {
   readonly protocol: string;
   readonly hostname: string;
   readonly origin: string;
 }
 
 /** The host and port of a source that has its own listener. */
-export function apartAt({ host, port }: Address, here: Here): string | undefined {
+export function listenerAddress({ host, port }: Address, here: PageLocation): string | undefined {
   return port == null ? undefined : `${host ?? here.hostname}:${port}`;
 }
 
 /** The URL origin of a webhook or GraphQL source. */
-export function originOf(address: Address, here: Here): string {
-  const apart = apartAt(address, here);
+export function originOf(address: Address, here: PageLocation): string {
+  const apart = listenerAddress(address, here);
   return apart === undefined ? here.origin : `${here.protocol}//${apart}`;
 }
 
@@ -145,13 +145,13 @@ export async function sendTest(
   return acceptedId(answer) ?? made;
 }
 
-interface GraphqlRefusal {
+interface GraphqlError {
   errors?: { message?: string; extensions?: { code?: string; hint?: string } }[];
 }
 
 /** Parses an error response: a problem document or a GraphQL error. */
 function refused(answer: unknown): Partial<ProblemBody> {
-  const [first] = (answer as GraphqlRefusal).errors ?? [];
+  const [first] = (answer as GraphqlError).errors ?? [];
   if (first?.message === undefined) return answer as Partial<ProblemBody>;
   const { code = "", hint = "" } = first.extensions ?? {};
   return { detail: first.message, code, hint };

@@ -1,11 +1,11 @@
-import { said } from "../../app/address";
-import { pastSearch, type PastSearch } from "../../history/range";
+import { stringParam } from "../../app/searchParams";
+import { historySearch, type HistorySearch } from "../../history/range";
 
 export const TABS = ["live", "messages", "versions", "text"] as const;
 export type Tab = (typeof TABS)[number];
 
 /** The page's URL state. */
-export interface WorkflowSearch extends PastSearch {
+export interface WorkflowSearch extends HistorySearch {
   tab?: Tab;
   /** The two versions being compared. */
   from?: number;
@@ -35,15 +35,15 @@ export function readWorkflowSearch(search: Record<string, unknown>): WorkflowSea
   const [from, to, since, until] = ["from", "to", "since", "until"].map((name) => positive(search[name]));
   const view = (["picture", "table"] as const).find((each) => each === search["view"]);
   const { journey, ...rest } = {
-    ...said(search, "node"),
-    ...said(search, "edge"),
-    ...said(search, "contains"),
-    ...said(search, "message"),
-    ...said(search, "journey"),
+    ...stringParam(search, "node"),
+    ...stringParam(search, "edge"),
+    ...stringParam(search, "contains"),
+    ...stringParam(search, "message"),
+    ...stringParam(search, "journey"),
   };
   return {
     ...rest,
-    ...pastSearch(search),
+    ...historySearch(search),
     ...(tab ? { tab } : {}),
     ...(from === undefined ? {} : { from }),
     ...(to === undefined ? {} : { to }),

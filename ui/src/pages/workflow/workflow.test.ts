@@ -1,21 +1,24 @@
 import { expect, test, vi } from "vitest";
-import { held, saveEdit } from "../../api/workflows";
+import { parseWorkflow, saveEdit } from "../../api/workflows";
 import { parseExact, type JsonObject } from "../../format/exact";
-import { heldBy } from "../workflows/DeleteDialog";
-import { versionWords } from "../workflows/versionWords";
+import { undeliveredCounts } from "../workflows/DeleteDialog";
+import { versionLabel } from "../workflows/versionLabel";
 import { curlLine, entryPoint, grpcurlLine, originOf } from "./entry-point";
 import { readWorkflowSearch } from "./search";
 
 const read = (text: string) => parseExact(text) as JsonObject;
 
 test("a version that is saved and does not run is said in words (D4)", () => {
-  expect(versionWords(3, 2, true)).toBe("v2 live, v3 saved");
-  expect(versionWords(3, 3, true)).toBe("v3 live");
-  expect(versionWords(3, 3, false)).toBe("v3 saved, not live");
+  expect(versionLabel(3, 2, true)).toBe("v2 live, v3 saved");
+  expect(versionLabel(3, 3, true)).toBe("v3 live");
+  expect(versionLabel(3, 3, false)).toBe("v3 saved, not live");
 });
 
 test("what the node adds is not edited, and numbers keep their digits (D13)", () => {
-  const one = held('{"id": "w", "etag": "4", "active": true, "nodes": [{"big": 9007199254740993}]}', "4");
+  const one = parseWorkflow(
+    '{"id": "w", "etag": "4", "active": true, "nodes": [{"big": 9007199254740993}]}',
+    "4",
+  );
   expect(one.text).toBe('{\n  "id": "w",\n  "nodes": [\n    {\n      "big": 9007199254740993\n    }\n  ]\n}');
 });
 
@@ -39,7 +42,7 @@ const edit = { id: "w", text: '{"mine": 1}', etag: '"1"', message: "" };
 
 test("a save on top of another one is refused and nothing is overwritten (D2)", async () => {
   const asked = answers([412, stale], [200, '{"id": "w", "theirs": 1}', '"2"']);
-  const base = held('{"id": "w"}', '"1"').text;
+  const base = parseWorkflow('{"id": "w"}', '"1"').text;
   await expect(saveEdit({ ...edit, base })).rejects.toMatchObject({ status: 412 });
   expect(asked.map((each) => each.method)).toEqual(["PUT", "GET"]);
   expect(asked[0]?.etag).toBe('"1"');
@@ -48,7 +51,7 @@ test("a save on top of another one is refused and nothing is overwritten (D2)", 
 test("a start in between is no conflict: the edit goes on top of it, under its revision (D3)", async () => {
   const started = '{"id": "w", "active": true, "changed_by": "bob"}';
   const asked = answers([412, stale], [200, started, '"2"'], [200, '{"id": "w", "mine": 1}', '"3"']);
-  const base = held('{"id": "w", "active": false, "changed_by": "ann"}', '"1"').text;
+  const base = parseWorkflow('{"id": "w", "active": false, "changed_by": "ann"}', '"1"').text;
   expect((await saveEdit({ ...edit, base })).etag).toBe('"3"');
   expect(asked.map((each) => each.etag)).toEqual(['"1"', null, '"2"']);
   expect(asked[2]?.body).toBe('{"mine": 1}');
@@ -91,11 +94,13 @@ test("the path of a source has one spelling, however it was pasted", () => {
 });
 
 test("the counts of what would be lost come from the refusal", () => {
-  expect(heldBy("workflow `a` holds 12 messages and 3 dead letters; `discard=true` gives them up")).toEqual({
+  expect(
+    undeliveredCounts("workflow `a` holds 12 messages and 3 dead letters; `discard=true` gives them up"),
+  ).toEqual({
     messages: 12,
     dead: 3,
   });
-  expect(heldBy("workflow `a` is still stopping")).toBeUndefined();
+  expect(undeliveredCounts("workflow `a` is still stopping")).toBeUndefined();
 });
 
 test("an address that makes no sense shows the overview", () => {

@@ -3,14 +3,14 @@ import { notifications } from "@mantine/notifications";
 import { useMutation, useQueryClient } from "@tanstack/react-query";
 import { asProblem } from "../../api/problem";
 import { deleteWorkflow, workflowQuery, type Workflow } from "../../api/workflows";
-import { Confirm } from "../../parts/Confirm";
+import { Confirm } from "../../components/Confirm";
 import { text as base } from "../../text/en";
 import { workflowText } from "../../text/workflows";
 
 const text = workflowText.delete;
 
 /** Parses the undelivered counts from a delete error; `undefined` for other errors. */
-export function heldBy(detail: string): { messages: number; dead: number } | undefined {
+export function undeliveredCounts(detail: string): { messages: number; dead: number } | undefined {
   const found = /holds (\d+) messages and (\d+) dead letters/.exec(detail);
   return found ? { messages: Number(found[1]), dead: Number(found[2]) } : undefined;
 }
@@ -40,7 +40,7 @@ export function DeleteDialog({
     },
   });
   const problem = remove.error ? asProblem(remove.error) : undefined;
-  const held = problem?.status === 409 ? heldBy(problem.message) : undefined;
+  const held = problem?.status === 409 ? undeliveredCounts(problem.message) : undefined;
   return (
     <Confirm
       title={text.title(id)}

@@ -6,12 +6,12 @@ import { useNavigate } from "@tanstack/react-router";
 import { useState } from "react";
 import { asProblem } from "../../api/problem";
 import { importBundle, validateBundle } from "../../api/workflows";
-import { useMay } from "../../app/session";
-import { ActionButton } from "../../parts/Action";
+import { useCan } from "../../app/session";
+import { ActionButton } from "../../components/Action";
 import { useDraft } from "../../forms/drafts";
 import { JsonText, syntaxError } from "../../forms/JsonText";
-import { Failure } from "../../parts/Failure";
-import { Page } from "../../parts/Page";
+import { ErrorAlert } from "../../components/ErrorAlert";
+import { Page } from "../../components/Page";
 import { workflowText } from "../../text/workflows";
 
 const text = workflowText.importing;
@@ -22,7 +22,7 @@ export function ImportPage() {
   const value = draft?.value ?? "";
   const [replace, setReplace] = useState(false);
   const [broken, setBroken] = useState<string>();
-  const may = useMay()("importBundle");
+  const may = useCan()("importBundle");
   const client = useQueryClient();
   const navigate = useNavigate();
   const check = useMutation({ mutationFn: () => validateBundle(value) });
@@ -84,7 +84,7 @@ export function ImportPage() {
         {good && found.length === 0 && (
           <Alert color="teal" role="status" icon={<IconCheck />} title={text.fine} />
         )}
-        {failed && found.length === 0 && <Failure error={failed} />}
+        {failed && found.length === 0 && <ErrorAlert error={failed} />}
         <Checkbox
           label={text.replace}
           checked={replace}

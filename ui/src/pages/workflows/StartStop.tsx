@@ -4,13 +4,13 @@ import { useMutation, useQueryClient } from "@tanstack/react-query";
 import { useState } from "react";
 import { startWorkflow, stopWorkflow, type Workflow } from "../../api/workflows";
 import { useLive } from "../../app/live";
-import { ActionButton } from "../../parts/Action";
-import { Confirm } from "../../parts/Confirm";
-import { Failure } from "../../parts/Failure";
+import { ActionButton } from "../../components/Action";
+import { Confirm } from "../../components/Confirm";
+import { ErrorAlert } from "../../components/ErrorAlert";
 import { waitingMessages } from "../../status/states";
 import { text as base } from "../../text/en";
 import { workflowText } from "../../text/workflows";
-import { Readiness } from "./copies/Readiness";
+import { Readiness } from "./wizard/Readiness";
 
 /** Starts or stops a workflow after confirmation. */
 export function StartStop({ workflow, size = "sm" }: { workflow: Workflow; size?: string }) {
@@ -18,7 +18,7 @@ export function StartStop({ workflow, size = "sm" }: { workflow: Workflow; size?
   const [drain, setDrain] = useState(false);
   const client = useQueryClient();
   // The backlog is shown only in the confirmation dialog.
-  const pulse = useLive((live) => (asked ? live.pulses[workflow.id] : undefined));
+  const metrics = useLive((live) => (asked ? live.metricsByWorkflow[workflow.id] : undefined));
   const { id, active } = workflow;
   const words = active ? workflowText.stop : workflowText.start;
   const label = active ? base.action.stop : base.action.start;
@@ -33,11 +33,11 @@ export function StartStop({ workflow, size = "sm" }: { workflow: Workflow; size?
       ]);
     },
   });
-  const status = pulse?.status ?? workflow.status;
+  const status = metrics?.status ?? workflow.status;
   const waiting = status ? waitingMessages(status) : undefined;
   return (
     <>
-      {workflow.draining && <GoOn id={id} size={size} />}
+      {workflow.draining && <ResumeButton id={id} size={size} />}
       <ActionButton
         operation={active ? "stopWorkflow" : "startWorkflow"}
         variant={active ? "default" : "filled"}
@@ -82,7 +82,7 @@ export function StartStop({ workflow, size = "sm" }: { workflow: Workflow; size?
 }
 
 /** Cancels a draining stop. */
-function GoOn({ id, size }: { id: string; size: string }) {
+function ResumeButton({ id, size }: { id: string; size: string }) {
   const client = useQueryClient();
   const start = useMutation({
     mutationFn: () => startWorkflow(id),
@@ -101,7 +101,7 @@ function GoOn({ id, size }: { id: string; size: string }) {
       >
         {workflowText.stop.goOn}
       </ActionButton>
-      {start.error && <Failure error={start.error} />}
+      {start.error && <ErrorAlert error={start.error} />}
     </>
   );
 }

@@ -5,26 +5,26 @@ import { useNavigate } from "@tanstack/react-router";
 import { useState } from "react";
 import { asProblem } from "../../api/problem";
 import { importBundle, startWorkflow } from "../../api/workflows";
-import { useMay } from "../../app/session";
+import { useCan } from "../../app/session";
 import { NewId } from "../../forms/NewId";
 import { freeId, idOf } from "../../format/id";
-import { Failure } from "../../parts/Failure";
-import { LinkAnchor } from "../../parts/LinkAnchor";
+import { ErrorAlert } from "../../components/ErrorAlert";
+import { LinkAnchor } from "../../components/LinkAnchor";
 import { text as base } from "../../text/en";
 import { workflowText } from "../../text/workflows";
 import { BRANCHES } from "./branches";
 import { TEMPLATES, type Template } from "./catalog";
-import { COPIES, type CopyTemplate } from "./copies/templates";
+import { WIZARD_TEMPLATES, type WizardTemplate } from "./wizard/templates";
 
 const text = workflowText.template;
 
 /** All templates, simplest first. */
-export const GALLERY = [...TEMPLATES, ...COPIES, ...BRANCHES];
+export const GALLERY = [...TEMPLATES, ...WIZARD_TEMPLATES, ...BRANCHES];
 
 /** The template gallery, including the option to start from scratch. */
-export function Templates({ onChoose }: { onChoose: (template: Template | CopyTemplate) => void }) {
+export function Templates({ onChoose }: { onChoose: (template: Template | WizardTemplate) => void }) {
   const navigate = useNavigate();
-  const may = useMay()("importBundle");
+  const may = useCan()("importBundle");
   const card = (key: string, title: string, hint: string, onClick: () => void) => (
     <Card
       key={key}
@@ -130,7 +130,7 @@ export function TemplateDialog({
               onChange={(event) => setTyped(event.currentTarget.value)}
             />
           )}
-          {make.error && <Failure error={make.error} />}
+          {make.error && <ErrorAlert error={make.error} />}
           {made?.refused && (
             <>
               <Text size="sm">
@@ -139,7 +139,7 @@ export function TemplateDialog({
                   {text.open}
                 </LinkAnchor>
               </Text>
-              <Failure error={made.refused} />
+              <ErrorAlert error={made.refused} />
             </>
           )}
           <Group justify="flex-end" gap="xs">

@@ -3,17 +3,17 @@ import { IconDots } from "@tabler/icons-react";
 import { useNavigate } from "@tanstack/react-router";
 import { memo, useState } from "react";
 import type { Workflow } from "../../api/workflows";
-import { useJudged, type Judged } from "../../app/verdicts";
-import type { NarrowSearch } from "../../forms/list-search";
-import { ActionItem, DANGER } from "../../parts/Action";
+import { useSummarized, type SummarizedWorkflow } from "../../app/summaries";
+import type { FilterSearch } from "../../forms/list-search";
+import { ActionItem, DANGER } from "../../components/Action";
 import { count, rate } from "../../format/numbers";
-import { Failure } from "../../parts/Failure";
-import { Labelled } from "../../parts/labels/Labelled";
-import { Said } from "../../parts/Said";
-import type { Picked } from "../../parts/selection/picked";
-import { boxes } from "../../parts/selection/Selecting";
-import { StackTable, type Column } from "../../parts/StackTable";
-import { Ago } from "../../parts/Time";
+import { ErrorAlert } from "../../components/ErrorAlert";
+import { LabeledName } from "../../components/labels/LabeledName";
+import { ServerMessage } from "../../components/ServerMessage";
+import type { SelectedIds } from "../../components/selection/selectedIds";
+import { checkboxColumn } from "../../components/selection/SelectionBar";
+import { StackTable, type Column } from "../../components/StackTable";
+import { Ago } from "../../components/Time";
 import { waitingMessages } from "../../status/states";
 import { WorkflowName } from "../../status/WorkflowName";
 import { text as base } from "../../text/en";
@@ -21,49 +21,49 @@ import { workflowText as text } from "../../text/workflows";
 import { DeleteDialog } from "./DeleteDialog";
 import { useExport } from "./export";
 import { StartStop } from "./StartStop";
-import { versionWords } from "./versionWords";
+import { versionLabel } from "./versionLabel";
 
-const nameOf = ({ workflow }: Judged<Workflow>) => workflow.id;
+const nameOf = ({ workflow }: SummarizedWorkflow<Workflow>) => workflow.id;
 
 interface Props {
   workflows: readonly Workflow[];
   /** The active filters. */
-  within: NarrowSearch;
-  picked: Picked;
-  pick: (picked: Picked) => void;
+  within: FilterSearch;
+  picked: SelectedIds;
+  pick: (picked: SelectedIds) => void;
 }
 
 /** The rows of the list. */
 export function WorkflowRows({ workflows, within, picked, pick }: Props) {
-  const judged = useJudged(workflows);
+  const summarized = useSummarized(workflows);
   return (
     <StackTable
       label={base.nav.workflows}
-      rows={judged}
-      columns={[boxes({ nameOf, picked, pick }), names(within), ...COLUMNS]}
+      rows={summarized}
+      columns={[checkboxColumn({ nameOf, picked, pick }), names(within), ...COLUMNS]}
       rowKey={nameOf}
     />
   );
 }
 
-const statusOf = ({ pulse, workflow }: Judged<Workflow>) => pulse?.status ?? workflow.status;
+const statusOf = ({ metrics, workflow }: SummarizedWorkflow<Workflow>) => metrics?.status ?? workflow.status;
 
-const names = (within: NarrowSearch): Column<Judged<Workflow>> => ({
+const names = (within: FilterSearch): Column<SummarizedWorkflow<Workflow>> => ({
   key: "id",
   label: text.column.id,
   cell: (each) => (
-    <Labelled kind="workflows" row={each.workflow} within={within}>
+    <LabeledName kind="workflows" row={each.workflow} within={within}>
       <Name {...each} />
-    </Labelled>
+    </LabeledName>
   ),
 });
 
-const COLUMNS: readonly Column<Judged<Workflow>>[] = [
+const COLUMNS: readonly Column<SummarizedWorkflow<Workflow>>[] = [
   {
     key: "version",
     label: text.column.version,
     width: 120,
-    cell: (each) => versionWords(each.workflow.version, statusOf(each)?.version, each.workflow.active),
+    cell: (each) => versionLabel(each.workflow.version, statusOf(each)?.version, each.workflow.active),
   },
   {
     key: "owner",
@@ -71,7 +71,13 @@ const COLUMNS: readonly Column<Judged<Workflow>>[] = [
     width: 110,
     cell: ({ workflow }) => workflow.owner ?? workflow.owner_id ?? "–",
   },
-  { key: "rate", label: text.column.rate, end: true, width: 90, cell: ({ pulse }) => rate(pulse?.inRate) },
+  {
+    key: "rate",
+    label: text.column.rate,
+    end: true,
+    width: 90,
+    cell: ({ metrics }) => rate(metrics?.inRate),
+  },
   {
     key: "waiting",
     label: text.column.waiting,
@@ -107,13 +113,13 @@ const COLUMNS: readonly Column<Judged<Workflow>>[] = [
   },
 ];
 
-function Name({ workflow, verdict }: Judged<Workflow>) {
+function Name({ workflow, statusSummary }: SummarizedWorkflow<Workflow>) {
   return (
     <Stack gap={2}>
-      <WorkflowName id={workflow.id} standing={verdict.standing} />
-      {verdict.detail && (
+      <WorkflowName id={workflow.id} health={statusSummary.health} />
+      {statusSummary.detail && (
         <Text size="sm" c="dimmed" style={{ overflowWrap: "anywhere" }}>
-          <Said>{verdict.detail}</Said>
+          <ServerMessage>{statusSummary.detail}</ServerMessage>
         </Text>
       )}
     </Stack>
@@ -150,7 +156,7 @@ const Actions = memo(function Actions({ workflow }: { workflow: Workflow }) {
           </Menu.Dropdown>
         </Menu>
       </Group>
-      {download.error && <Failure error={download.error} />}
+      {download.error && <ErrorAlert error={download.error} />}
       {deleting && (
         <DeleteDialog
           workflow={deleting}

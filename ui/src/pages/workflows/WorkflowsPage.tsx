@@ -5,32 +5,32 @@ import { useQuery } from "@tanstack/react-query";
 import { useNavigate } from "@tanstack/react-router";
 import { useState } from "react";
 import { workflowPageQuery } from "../../api/workflows";
-import { useMay } from "../../app/session";
-import { ActionButton, ActionItem } from "../../parts/Action";
+import { useCan } from "../../app/session";
+import { ActionButton, ActionItem } from "../../components/Action";
 import { pageOf } from "../../forms/list-search";
-import { Empty } from "../../parts/Empty";
-import { Listing } from "../../parts/listing/Listing";
-import { useNarrowSearch } from "../../parts/listing/useNarrowSearch";
-import { Page } from "../../parts/Page";
+import { Empty } from "../../components/Empty";
+import { Listing } from "../../components/listing/Listing";
+import { useFilterSearch } from "../../components/listing/useFilterSearch";
+import { Page } from "../../components/Page";
 import { text as base } from "../../text/en";
 import { workflowText as text } from "../../text/workflows";
-import { Begun } from "./Begun";
+import { UnpublishedDrafts } from "./UnpublishedDrafts";
 import { GALLERY, TemplateDialog, Templates } from "./Templates";
 import type { Template } from "./catalog";
-import { CopyDialog } from "./copies/CopyDialog";
-import type { CopyTemplate } from "./copies/templates";
-import { DEEDS } from "./deeds";
+import { TemplateWizard } from "./wizard/TemplateWizard";
+import type { WizardTemplate } from "./wizard/templates";
+import { BULK_ACTIONS } from "./bulkActions";
 import { WorkflowRows } from "./WorkflowRows";
 
 /** The workflow list page. */
 export function WorkflowsPage() {
-  const search = useNarrowSearch("workflows");
+  const search = useFilterSearch("workflows");
   const navigate = useNavigate();
   const query = useQuery(workflowPageQuery(pageOf(search)));
-  const [template, setTemplate] = useState<Template | CopyTemplate>();
+  const [template, setTemplate] = useState<Template | WizardTemplate>();
   const taken = query.data?.data.map((each) => each.id) ?? [];
   const close = () => setTemplate(undefined);
-  const mayMake = useMay()("createWorkflow");
+  const mayMake = useCan()("createWorkflow");
   useHotkeys([["N", () => mayMake && void navigate({ to: "/workflows/-new" })]]);
   return (
     <Page
@@ -52,7 +52,7 @@ export function WorkflowsPage() {
         kind="workflows"
         search={search}
         query={query}
-        deeds={DEEDS}
+        bulkActions={BULK_ACTIONS}
         rows={(rows, picked, pick) => (
           <WorkflowRows workflows={rows} within={search} picked={picked} pick={pick} />
         )}
@@ -62,11 +62,11 @@ export function WorkflowsPage() {
           </Empty>
         }
       >
-        <Begun />
+        <UnpublishedDrafts />
       </Listing>
       {template &&
         ("sink" in template ? (
-          <CopyDialog template={template} taken={taken} onClose={close} />
+          <TemplateWizard template={template} taken={taken} onClose={close} />
         ) : (
           <TemplateDialog template={template} taken={taken} onClose={close} />
         ))}
@@ -74,7 +74,7 @@ export function WorkflowsPage() {
   );
 }
 
-function Create({ onChoose }: { onChoose: (template: Template | CopyTemplate) => void }) {
+function Create({ onChoose }: { onChoose: (template: Template | WizardTemplate) => void }) {
   const navigate = useNavigate();
   const [isShown, setShown] = useState(false);
   return (

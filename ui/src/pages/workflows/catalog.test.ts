@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { TEMPLATES } from "./catalog";
-import { COPIES, copyBundle, filled } from "./copies/templates";
+import { WIZARD_TEMPLATES, wizardBundle, withDefaults } from "./wizard/templates";
 
 test("a template names what it makes after itself, and its graph holds together", () => {
   for (const template of TEMPLATES) {
@@ -23,11 +23,11 @@ test("a template names what it makes after itself, and its graph holds together"
 });
 
 test("a copy begins with what people said, and changes of a database tell which table they are of", () => {
-  for (const template of COPIES.filter(({ key }) => key.startsWith("database"))) {
+  for (const template of WIZARD_TEMPLATES.filter(({ key }) => key.startsWith("database"))) {
     const [type = ""] = template.sink.kinds;
-    const sink = filled({ type }, template.sink, "mine");
+    const sink = withDefaults({ type }, template.sink, "mine");
     const source = { type: "postgres_cdc", config: { host: "db", tables: ["public.orders"] } };
-    expect(copyBundle({ id: "mine", name: "mine" }, source, sink)).toMatchObject({
+    expect(wizardBundle({ id: "mine", name: "mine" }, source, sink)).toMatchObject({
       workflow: { id: "mine" },
       sources: [{ id: "mine-in", ...source }],
       sinks: [{ id: "mine-out", type }],
@@ -40,6 +40,6 @@ test("a copy begins with what people said, and changes of a database tell which 
 
 test("what a template has filled in can be taken out", () => {
   const choice = { kinds: ["postgres"], given: () => ({ table: "orders" }) };
-  expect(filled({ type: "postgres" }, choice, "mine").config).toEqual({ table: "orders" });
-  expect(filled({ type: "postgres", config: {} }, choice, "mine").config).toEqual({});
+  expect(withDefaults({ type: "postgres" }, choice, "mine").config).toEqual({ table: "orders" });
+  expect(withDefaults({ type: "postgres", config: {} }, choice, "mine").config).toEqual({});
 });

@@ -1,7 +1,7 @@
 import { Button, Group, Stack, Text } from "@mantine/core";
 import { useRef, type ReactNode } from "react";
-import { fieldText as text } from "../../../text/bench";
-import { take } from "./take";
+import { fieldText as text } from "../../../text/canvasTools";
+import { insertField } from "./insertField";
 
 /** Maximum fields shown. The form's inputs autocomplete the rest. */
 const MOST = 40;
@@ -37,7 +37,7 @@ export function SampleFields({
                 title={value.slice(0, 200)}
                 // Keep focus in the current input.
                 onMouseDown={(event) => event.preventDefault()}
-                onClick={() => form.current && take(form.current, last.current, path, fields)}
+                onClick={() => form.current && insertField(form.current, last.current, path, fields)}
               >
                 {path}{" "}
                 <Text span size="xs" c="dimmed" ms={4}>

@@ -1,7 +1,7 @@
 import { IconGripHorizontal } from "@tabler/icons-react";
 import { useState, type FocusEvent, type KeyboardEvent } from "react";
-import { NARROW, paper, WIDE, type Note } from "../../../editor/note";
-import { noteText as text } from "../../../text/bench";
+import { NARROW, noteStyle, WIDE, type Note } from "../../../editor/note";
+import { noteText as text } from "../../../text/canvasTools";
 import { NoteFields } from "./NoteFields";
 import { useDrag } from "./useDrag";
 import type { NoteActions } from "./useNotes";
@@ -41,7 +41,7 @@ export function NoteCard({ note, notes }: { note: Note; notes: NoteActions }) {
       className="note nopan nowheel"
       data-note={id}
       style={{
-        ...paper(colour),
+        ...noteStyle(colour),
         width: widthOf(note.width + (draw.far?.x ?? 0)),
         transform: `translate(${x}px, ${y}px)`,
       }}

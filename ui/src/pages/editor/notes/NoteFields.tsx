@@ -1,7 +1,7 @@
 import { ActionIcon, ColorSwatch, Group, Textarea } from "@mantine/core";
 import { IconTrash } from "@tabler/icons-react";
-import { COLOURS, type Note } from "../../../editor/note";
-import { noteText as text } from "../../../text/bench";
+import { COLORS, type Note } from "../../../editor/note";
+import { noteText as text } from "../../../text/canvasTools";
 import type { NoteActions } from "./useNotes";
 
 /** A note's text, color picker and remove button. */
@@ -21,7 +21,7 @@ export function NoteFields({ note, notes, hasTools }: { note: Note; notes: NoteA
       />
       {hasTools && (
         <Group gap={2} px={8} pb={6} className="note-tools">
-          {COLOURS.map((each) => (
+          {COLORS.map((each) => (
             <ColorSwatch
               key={each}
               component="button"

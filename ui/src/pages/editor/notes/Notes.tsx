@@ -1,8 +1,8 @@
 import { Paper, Stack, Title } from "@mantine/core";
 import { ViewportPortal } from "@xyflow/react";
-import { notesIn, paper } from "../../../editor/note";
+import { notesIn, noteStyle } from "../../../editor/note";
 import type { Json } from "../../../format/exact";
-import { noteText } from "../../../text/bench";
+import { noteText } from "../../../text/canvasTools";
 import { NoteCard } from "./NoteCard";
 import { NoteFields } from "./NoteFields";
 import type { NoteActions } from "./useNotes";
@@ -26,7 +26,7 @@ export function ListedNotes({ of, notes }: { of: Json | undefined; notes: NoteAc
     <Stack gap="xs" mt="md" component="section" aria-label={noteText.title}>
       <Title order={3}>{noteText.title}</Title>
       {all.map((note) => (
-        <Paper key={note.id} data-note={note.id} style={paper(note.colour)}>
+        <Paper key={note.id} data-note={note.id} style={noteStyle(note.colour)}>
           <NoteFields note={note} notes={notes} hasTools />
         </Paper>
       ))}

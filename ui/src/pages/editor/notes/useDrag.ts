@@ -2,17 +2,17 @@ import { useReactFlow } from "@xyflow/react";
 import { useRef, useState, type PointerEvent } from "react";
 
 /** A drag distance in canvas units. */
-export interface Far {
+export interface DragOffset {
   readonly x: number;
   readonly y: number;
 }
 
 /** Tracks a pointer drag and reports where it ends. */
-export function useDrag(onEnd: (far: Far) => void) {
+export function useDrag(onEnd: (far: DragOffset) => void) {
   const { getZoom } = useReactFlow();
-  const from = useRef<Far>(undefined);
-  const [far, setFar] = useState<Far>();
-  const farAt = ({ clientX, clientY }: PointerEvent, { x, y }: Far): Far => {
+  const from = useRef<DragOffset>(undefined);
+  const [far, setFar] = useState<DragOffset>();
+  const farAt = ({ clientX, clientY }: PointerEvent, { x, y }: DragOffset): DragOffset => {
     const zoom = getZoom();
     return { x: (clientX - x) / zoom, y: (clientY - y) / zoom };
   };

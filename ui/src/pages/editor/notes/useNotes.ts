@@ -1,5 +1,5 @@
 import { useState, type RefObject } from "react";
-import type { CanvasHandle } from "../../../canvas/useKeys";
+import type { CanvasHandle } from "../../../canvas/useKeyboardNavigation";
 import type { DraftStore } from "../../../editor/draft";
 import { USUAL, type Note } from "../../../editor/note";
 import { addNotes, belowAll, changeNote, removeNotes } from "../../../editor/notes";

@@ -2,52 +2,52 @@ import { Button, Group, Stack, Text, TextInput, UnstyledButton } from "@mantine/
 import { useDebouncedCallback } from "@mantine/hooks";
 import { useInfiniteQuery, useQuery } from "@tanstack/react-query";
 import { useState } from "react";
-import { messageQuery, messagesQuery, type KeptMessage, type MessageFilter } from "../../../api/messages";
-import type { Held } from "../../../api/workflows";
-import { without } from "../../../app/address";
+import { messageQuery, messagesQuery, type RetainedMessage, type MessageFilter } from "../../../api/messages";
+import type { LoadedWorkflow } from "../../../api/workflows";
+import { without } from "../../../app/searchParams";
 import { useNow } from "../../../app/clock";
 import { useLive } from "../../../app/live";
 import { useNameOf } from "../../../app/names";
 import { span } from "../../../format/time";
-import { Empty } from "../../../parts/Empty";
-import { Failure } from "../../../parts/Failure";
-import { LinkAnchor } from "../../../parts/LinkAnchor";
-import { Loaded, Loading } from "../../../parts/Loaded";
-import { Needs } from "../../../parts/Needs";
-import { StackTable, type Column } from "../../../parts/StackTable";
-import { At } from "../../../parts/Time";
-import { journeyText } from "../../../text/journey";
+import { Empty } from "../../../components/Empty";
+import { ErrorAlert } from "../../../components/ErrorAlert";
+import { LinkAnchor } from "../../../components/LinkAnchor";
+import { Loaded, Loading } from "../../../components/Loaded";
+import { RequirePermission } from "../../../components/RequirePermission";
+import { StackTable, type Column } from "../../../components/StackTable";
+import { At } from "../../../components/Time";
+import { traceText } from "../../../text/trace";
 import { messagesText as text } from "../../../text/messages";
 import { unitText } from "../../../text/units";
-import { Journey } from "../journey/Journey";
+import { MessageTrace } from "../trace/MessageTrace";
 import { Panel } from "../Panel";
 import type { WorkflowSearch } from "../search";
-import { useGo } from "../useGo";
-import { listed, older, waitsFor, type Seqs } from "./place";
-import { SendAgain } from "./SendAgain";
-import { between, Times, type Between } from "./Times";
+import { useWorkflowNavigation } from "../useWorkflowNavigation";
+import { listed, older, waitsFor, type SequenceRange } from "./sequences";
+import { ResendDialog } from "./ResendDialog";
+import { timeRangeOf, TimeRangeFields, type TimeRange } from "./TimeRangeFields";
 
 const nowhere = () => undefined;
 
 /** Retained messages, searchable by time and text, with their delivery status. */
-export function Messages({ held, search }: { held: Held; search: WorkflowSearch }) {
+export function Messages({ held, search }: { held: LoadedWorkflow; search: WorkflowSearch }) {
   return (
-    <Needs operation="listMessages" role="Editor">
+    <RequirePermission operation="listMessages" role="Editor">
       <Found held={held} search={search} />
-    </Needs>
+    </RequirePermission>
   );
 }
 
-function Found({ held, search }: { held: Held; search: WorkflowSearch }) {
+function Found({ held, search }: { held: LoadedWorkflow; search: WorkflowSearch }) {
   const { id } = held.view;
   const { contains } = search;
-  const times = between(search);
-  const { change } = useGo(id);
+  const times = timeRangeOf(search);
+  const { change } = useWorkflowNavigation(id);
   const [typed, setTyped] = useState(contains ?? "");
   const find = useDebouncedCallback((value: string) => {
     change((before) => ({ ...without(before, "contains"), ...(value === "" ? {} : { contains: value }) }));
   }, 300);
-  const during = ({ since, until }: Between) =>
+  const during = ({ since, until }: TimeRange) =>
     change((before) => ({
       ...without(before, "at", "since", "until"),
       ...(since === undefined ? {} : { since }),
@@ -59,11 +59,11 @@ function Found({ held, search }: { held: Held; search: WorkflowSearch }) {
     ...(times.until === undefined ? {} : { until_ms: times.until }),
   };
   const query = useInfiniteQuery(messagesQuery(id, filter));
-  const status = useLive((live) => live.pulses[id]?.status) ?? held.view.status;
-  const [opened, setOpened] = useState<KeptMessage>();
+  const status = useLive((live) => live.metricsByWorkflow[id]?.status) ?? held.view.status;
+  const [opened, setOpened] = useState<RetainedMessage>();
   // The list may change during a resend.
   const [sending, setSending] = useState<{
-    seqs: Seqs;
+    seqs: SequenceRange;
     first: number | undefined;
     node: string | null | undefined;
   }>();
@@ -83,7 +83,7 @@ function Found({ held, search }: { held: Held; search: WorkflowSearch }) {
             find(event.currentTarget.value);
           }}
         />
-        <Times times={times} onChange={during} />
+        <TimeRangeFields times={times} onChange={during} />
         {hasTimes && (
           <Button variant="default" onClick={() => during({ since: undefined, until: undefined })}>
             {text.anyTime}
@@ -100,7 +100,7 @@ function Found({ held, search }: { held: Held; search: WorkflowSearch }) {
           </Button>
         )}
       </Group>
-      {query.error && <Failure error={query.error} retry={() => void query.refetch()} />}
+      {query.error && <ErrorAlert error={query.error} retry={() => void query.refetch()} />}
       {query.isPending && <Loading />}
       {query.data && messages.length === 0 && !query.hasNextPage && (
         <None id={id} isKept={isNarrow && held.document["keep"] != null} />
@@ -117,12 +117,12 @@ function Found({ held, search }: { held: Held; search: WorkflowSearch }) {
         </Button>
       )}
       {opened && (
-        <Panel title={journeyText.title(opened.message.id)} onClose={() => setOpened(undefined)}>
+        <Panel title={traceText.title(opened.message.id)} onClose={() => setOpened(undefined)}>
           <Opened id={id} message={opened} />
         </Panel>
       )}
       {sending && (
-        <SendAgain
+        <ResendDialog
           id={id}
           seqs={sending.seqs}
           first={sending.first}
@@ -159,20 +159,20 @@ function Rows({
   onOpen,
 }: {
   id: string;
-  rows: readonly KeptMessage[];
+  rows: readonly RetainedMessage[];
   status: Parameters<typeof waitsFor>[1];
-  onOpen: (message: KeptMessage) => void;
+  onOpen: (message: RetainedMessage) => void;
 }) {
   const nameOf = useNameOf();
   const now = useNow();
-  const where = (row: KeptMessage) => {
+  const where = (row: RetainedMessage) => {
     const waits = waitsFor(row, status);
     if (waits === undefined) return "–";
     return waits.length === 0
       ? text.delivered
       : text.waits(waits.map((sink) => nameOf("sink", sink)).join(", "));
   };
-  const columns: Column<KeptMessage>[] = [
+  const columns: Column<RetainedMessage>[] = [
     {
       key: "id",
       label: text.column.id,
@@ -221,12 +221,12 @@ function Rows({
 }
 
 /** One message's trace and delivery status. */
-function Opened({ id, message }: { id: string; message: KeptMessage }) {
+function Opened({ id, message }: { id: string; message: RetainedMessage }) {
   const query = useQuery(messageQuery(id, message));
   return (
     <Loaded query={query}>
       {(found) => (
-        <Journey
+        <MessageTrace
           id={id}
           followed={{
             message: found.message,

@@ -5,7 +5,7 @@ import { useNow } from "../../../app/clock";
 import type { GraphEdge } from "../../../editor/graph";
 import { count, rate } from "../../../format/numbers";
 import { span } from "../../../format/time";
-import { Failure } from "../../../parts/Failure";
+import { ErrorAlert } from "../../../components/ErrorAlert";
 import { liveText } from "../../../text/live";
 import { rates, type Row, type Tap } from "./sample";
 import { Rows } from "./Rows";
@@ -46,7 +46,7 @@ export function TapPanel({
           {tap.fresh.length > 0 && text.fresh(count(tap.fresh.length))}
         </Text>
       </Group>
-      {error != null && <Failure error={error} retry={restart} />}
+      {error != null && <ErrorAlert error={error} retry={restart} />}
       {tap.end !== undefined ? (
         <Alert color="blue" p="xs" role="status" data-testid="tap-end">
           <Group gap="xs">
@@ -57,7 +57,7 @@ export function TapPanel({
           </Group>
         </Alert>
       ) : (
-        error == null && <Heard tap={tap} isOpen={isOpen} />
+        error == null && <TapRate tap={tap} isOpen={isOpen} />
       )}
       <Rows rows={tap.rows} onOpen={onOpen} onRead={setRead} />
     </Stack>
@@ -65,7 +65,7 @@ export function TapPanel({
 }
 
 /** Shows the sampling rate, or how long the edge has been idle. */
-function Heard({ tap, isOpen }: { tap: Tap; isOpen: boolean }) {
+function TapRate({ tap, isOpen }: { tap: Tap; isOpen: boolean }) {
   const now = useNow();
   const [openedMs] = useState(now);
   const told = rates(tap, now);

@@ -1,0 +1,20 @@
+import { api, data, csrfHeader } from "./client";
+
+/** A sink control that takes no arguments. */
+export type SinkControl = "pause" | "resume" | "try";
+
+/** The operation ID of each control. */
+export const SINK_CONTROLS = { pause: "pauseSink", resume: "resumeSink", try: "trySink" } as const;
+
+const path = (id: string, sink: string) => ({ params: { ...csrfHeader, path: { id, sink } } });
+
+/** Pauses, resumes or immediately retries a sink. */
+export async function controlSink(hand: SinkControl, id: string, sink: string): Promise<void> {
+  if (hand === "pause") await data(api.POST("/api/workflows/{id}/sinks/{sink}/pause", path(id, sink)));
+  else if (hand === "resume") await data(api.POST("/api/workflows/{id}/sinks/{sink}/resume", path(id, sink)));
+  else await data(api.POST("/api/workflows/{id}/sinks/{sink}/try", path(id, sink)));
+}
+
+/** Makes a sink skip all messages below a sequence number. */
+export const skipBacklog = (id: string, sink: string, until: number) =>
+  data(api.POST("/api/workflows/{id}/sinks/{sink}/skip", { ...path(id, sink), body: { until } }));

@@ -1,0 +1,139 @@
+import { useReactFlow, useStore, useStoreApi } from "@xyflow/react";
+import {
+  useEffect,
+  useImperativeHandle,
+  useState,
+  type FocusEvent,
+  type KeyboardEvent,
+  type Ref,
+  type RefObject,
+} from "react";
+import { flushSync } from "react-dom";
+import type { Graph } from "../editor/graph";
+import { NODE_HEIGHT, NODE_WIDTH, positionOf, type CanvasPosition } from "../editor/layout";
+import type { Selection } from "./flow";
+import { FIT_READABLE } from "./sizes";
+import { isNavigationKey, outgoingEdges, navigation, type GraphElement } from "./navigation";
+
+/** The canvas's imperative API. */
+export interface CanvasHandle {
+  /** Selects, focuses and reveals a node or edge. */
+  readonly go: (to: GraphElement) => void;
+  /** Scrolls a node into view. */
+  readonly reveal: (id: string) => void;
+  /** Converts window coordinates to canvas coordinates. */
+  readonly placeAt: (x: number, y: number) => CanvasPosition;
+}
+
+interface NavigationOptions {
+  readonly graph: Graph;
+  readonly root: RefObject<HTMLDivElement | null>;
+  readonly selection: Selection;
+  readonly select: (next: Selection) => void;
+  readonly onOpen: ((what: GraphElement) => void) | undefined;
+  readonly onFind: () => void;
+  readonly handle: Ref<CanvasHandle> | undefined;
+}
+
+/** The node or edge that a DOM element represents; `undefined` for elements nested inside one. */
+export function pickedAt(target: EventTarget): GraphElement | undefined {
+  if (!(target instanceof Element)) return undefined;
+  const id = target.getAttribute("data-id");
+  if (id === null) return undefined;
+  if (target.classList.contains("react-flow__node")) return { node: id };
+  return target.classList.contains("react-flow__edge") ? { edge: id } : undefined;
+}
+
+/** A selection of a single element. */
+export const selectOnly = (picked: GraphElement): Selection =>
+  "node" in picked
+    ? { nodes: new Set([picked.node]), edges: new Set() }
+    : { nodes: new Set(), edges: new Set([picked.edge]) };
+
+/** Keyboard navigation. Only one node is in the tab order, however many there are. */
+export function useKeyboardNavigation({
+  graph,
+  root,
+  selection,
+  select,
+  onOpen,
+  onFind,
+  handle,
+}: NavigationOptions) {
+  const [last, setLast] = useState<string>();
+  const reveal = useReveal(graph);
+  const [selected] = selection.nodes;
+  const entry =
+    [selected, last].find((id) => graph.nodes.some((node) => node.id === id)) ?? graph.nodes[0]?.id;
+  const go = (to: GraphElement) => {
+    const [kind, id] = "node" in to ? ["node", to.node] : ["edge", to.edge];
+    // In a large graph, the element may not be mounted until it is selected.
+    flushSync(() => select(selectOnly(to)));
+    const found = root.current?.querySelector<HTMLElement | SVGElement>(
+      `.react-flow__${kind}[data-id="${CSS.escape(id)}"]`,
+    );
+    if ("node" in to) reveal(to.node);
+    found?.focus({ preventScroll: true });
+  };
+  const { screenToFlowPosition, fitView } = useReactFlow();
+  useImperativeHandle(handle, () => ({
+    go,
+    reveal: (id) => {
+      // Fit the whole graph if it stays readable, otherwise the area around the node.
+      if (reveal(id)) void fitView(FIT_READABLE).then(() => reveal(id));
+    },
+    placeAt: (x, y) => screenToFlowPosition({ x, y }),
+  }));
+  // A side panel must not hide the element that it describes.
+  const width = useStore((store) => store.width);
+  useEffect(() => {
+    if (selected !== undefined && selection.nodes.size === 1) reveal(selected);
+    // eslint-disable-next-line react-hooks/exhaustive-deps -- only when the room changes, not while somebody pans
+  }, [width]);
+  return {
+    entry,
+    go,
+    onFocus: (event: FocusEvent) => {
+      const at = pickedAt(event.target);
+      if (at && "node" in at) setLast(at.node);
+    },
+    onKeyDown: (event: KeyboardEvent) => {
+      const at = pickedAt(event.target);
+      if (!at || event.ctrlKey || event.metaKey || event.altKey) return;
+      if (event.key === "Enter") onOpen?.(at);
+      else if (isNavigationKey(event.key)) {
+        const to = navigation(graph, at, event.key);
+        if (to) go(to);
+      } else if (event.key === "e" && "node" in at) {
+        const [edge] = outgoingEdges(graph, at.node);
+        if (edge !== undefined) go({ edge });
+      } else if (event.key === "f") onFind();
+      else return;
+      event.preventDefault();
+    },
+  };
+}
+
+/** Margins around a revealed node, in pixels. The larger one leaves room for the add button. */
+const MARGIN = 24;
+const BEHIND = 56;
+
+/** Pans just enough to reveal a node, and returns whether it had to. */
+function useReveal(graph: Graph): (id: string) => boolean {
+  const flow = useReactFlow();
+  const store = useStoreApi();
+  return (id) => {
+    const node = graph.nodes.find((each) => each.id === id);
+    const place = node && positionOf(node);
+    if (!place) return false;
+    const { width, height } = store.getState();
+    const { x, y, zoom } = flow.getViewport();
+    const lacks = (from: number, length: number, room: number) =>
+      Math.max(0, MARGIN - from) - Math.max(0, from + length + MARGIN - room);
+    const dx = lacks(x + place.x * zoom, (NODE_WIDTH + BEHIND) * zoom, width);
+    const dy = lacks(y + place.y * zoom, NODE_HEIGHT * zoom, height);
+    if (dx === 0 && dy === 0) return false;
+    void flow.setViewport({ x: x + dx, y: y + dy, zoom });
+    return true;
+  };
+}

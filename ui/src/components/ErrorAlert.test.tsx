@@ -1,0 +1,23 @@
+import { MantineProvider } from "@mantine/core";
+import { cleanup, render, screen } from "@testing-library/react";
+import { afterEach, expect, test } from "vitest";
+import { Problem } from "../api/problem";
+import { ErrorAlert } from "./ErrorAlert";
+
+afterEach(cleanup);
+
+test("D9: the cause stands first and in its place, then where it is, then what to do", () => {
+  const error = new Problem(422, {
+    title: "Unprocessable",
+    detail: "the sink has no address",
+    hint: "Give it one.",
+    errors: [{ pointer: "/config/url", message: "is missing", warning: false }],
+  });
+  render(
+    <MantineProvider env="test">
+      <ErrorAlert error={error} />
+    </MantineProvider>,
+  );
+  const said = screen.getByRole("alert").textContent;
+  expect(said).toMatch(/^the sink has no address.*\/config\/url is missing.*Give it one\./);
+});

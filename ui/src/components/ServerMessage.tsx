@@ -1,0 +1,16 @@
+import { Code } from "@mantine/core";
+import type { ReactNode } from "react";
+
+/** A server message. Text in backticks is rendered as code, or by `code`. */
+export function ServerMessage({
+  children,
+  code = (part, at) => <Code key={at}>{part}</Code>,
+}: {
+  children: string;
+  code?: (part: string, at: number) => ReactNode;
+}) {
+  const parts = children.split("`");
+  // An unmatched backtick is an ordinary character.
+  if (parts.length % 2 === 0) return children;
+  return parts.map((part, at) => (at % 2 === 1 ? code(part, at) : part));
+}

@@ -1,0 +1,60 @@
+import { expect, test } from "vitest";
+import { Problem } from "../../api/problem";
+import { bulkText } from "../../text/bulk";
+import { CONCURRENCY, byReason, cancelBulkJob, runBulkJob, useBulkJobs } from "./job";
+import type { Outcome } from "./outcome";
+
+const ids = Array.from({ length: 20 }, (_, at) => `w${at}`);
+const turn = () => new Promise((resolve) => setTimeout(resolve));
+const job = () => useBulkJobs.getState().workflows;
+const { verb } = bulkText;
+
+test("D16: many are changed a few at a time, and none is left out of the report", async () => {
+  let [now, most] = [0, 0];
+  await runBulkJob("workflows", verb.stop, ids, async (id): Promise<Outcome> => {
+    most = Math.max(most, (now += 1));
+    await turn();
+    now -= 1;
+    if (id === "w3" || id === "w4") return { came: "skipped", why: "stopped already" };
+    return id === "w5" ? { came: "failed", why: "no room" } : { came: "done" };
+  });
+  expect(most).toBe(CONCURRENCY);
+  expect(job()).toMatchObject({ state: "ended", done: 17 });
+  expect(byReason(job()?.left ?? [])).toEqual([
+    { came: "skipped", why: "stopped already", ids: ["w3", "w4"] },
+    { came: "failed", why: "no room", ids: ["w5"] },
+  ]);
+});
+
+test("D16: an order that is cancelled finishes what is under way and touches no more", async () => {
+  const asked: string[] = [];
+  await runBulkJob("workflows", verb.delete, ids, async (id) => {
+    asked.push(id);
+    await turn();
+    if (id === "w5") cancelBulkJob("workflows");
+    return { came: "done" };
+  });
+  expect(job()?.state).toBe("cancelled");
+  expect(job()?.done).toBe(asked.length);
+  expect(asked.length).toBeLessThan(ids.length);
+});
+
+test("a node that does not answer is not asked about all the others", async () => {
+  let asked = 0;
+  await runBulkJob("workflows", verb.start, ids, async () => {
+    asked += 1;
+    await turn();
+    throw Problem.unreachable();
+  });
+  expect(asked).toBe(CONCURRENCY);
+  expect(job()).toMatchObject({ state: "cancelled", done: 0, broken: { status: 0 } });
+});
+
+test("what is asked for one list does not touch what is asked for another", async () => {
+  await Promise.all([
+    runBulkJob("sources", verb.test, ["a", "b"], () => Promise.resolve({ came: "done" })),
+    runBulkJob("sinks", verb.delete, ["c"], () => Promise.resolve({ came: "skipped", why: "used" })),
+  ]);
+  expect(useBulkJobs.getState().sources).toMatchObject({ verb: verb.test, done: 2, left: [] });
+  expect(useBulkJobs.getState().sinks).toMatchObject({ done: 0, left: [{ id: "c", why: "used" }] });
+});

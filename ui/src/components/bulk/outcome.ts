@@ -1,0 +1,36 @@
+import { asProblem, type Problem } from "../../api/problem";
+import { bulkText } from "../../text/bulk";
+
+/** The result for one item, with the reason if it was skipped or failed. */
+export type Outcome = { readonly came: "done" } | SkippedOrFailed;
+
+export interface SkippedOrFailed {
+  readonly came: "skipped" | "failed";
+  readonly why: string;
+}
+
+export const DONE: Outcome = { came: "done" };
+
+export const skipped = (why: string): Outcome => ({ came: "skipped", why });
+
+export const failed = (why: string): Outcome => ({ came: "failed", why: why || bulkText.why.unknown });
+
+/** Applies an action to one item. `expected` gives the skip reason for errors that are not failures. */
+export async function attempt(
+  change: () => Promise<Outcome>,
+  expected: (problem: Problem) => string | undefined = () => undefined,
+): Promise<Outcome> {
+  try {
+    return await change();
+  } catch (error) {
+    const problem = asProblem(error);
+    if (problem.isMissing) return skipped(bulkText.why.gone);
+    if (problem.isConflict) return skipped(bulkText.why.changed);
+    const why = expected(problem);
+    if (why !== undefined) return skipped(why);
+    // These errors would affect every remaining item too.
+    if (problem.isUnreachable || problem.status === 401) throw problem;
+    // A specific validation error is more useful than the summary.
+    return failed(problem.at.find(({ warning }) => !warning)?.message ?? problem.message);
+  }
+}

@@ -1,0 +1,43 @@
+import { IconStar, IconStarFilled } from "@tabler/icons-react";
+import { useMutation, useQuery, useQueryClient } from "@tanstack/react-query";
+import { memo } from "react";
+import { favoritesQuery, setFavorite } from "../../api/labels";
+import type { ResourceKind } from "../../api/lists";
+import { useCan } from "../../app/session";
+import { labelText as text } from "../../text/labels";
+import { ActionButton } from "../Action";
+import { ErrorAlert } from "../ErrorAlert";
+
+/** Toggles a favorite for the current user. */
+export const Star = memo(function Star({ kind, id }: { kind: ResourceKind; id: string }) {
+  const may = useCan()("readFavourites");
+  const client = useQueryClient();
+  const { data: favourites } = useQuery({ ...favoritesQuery, enabled: may });
+  const isOn = favourites?.[kind].includes(id) ?? false;
+  const mark = useMutation({
+    mutationFn: (on: boolean) => setFavorite(kind, id, on),
+    onSuccess: async () => {
+      for (const queryKey of [favoritesQuery.queryKey, [kind]]) await client.invalidateQueries({ queryKey });
+    },
+  });
+  if (!may) return null;
+  return (
+    <>
+      <ActionButton
+        operation={isOn ? "unsetFavourite" : "setFavourite"}
+        role="Viewer"
+        variant="subtle"
+        color={isOn ? "yellow" : "gray"}
+        size="compact-sm"
+        px={5}
+        flex="none"
+        aria-label={text.favourite(id)}
+        aria-pressed={isOn}
+        onClick={() => mark.mutate(!isOn)}
+      >
+        {isOn ? <IconStarFilled size={16} aria-hidden /> : <IconStar size={16} aria-hidden />}
+      </ActionButton>
+      {mark.error && <ErrorAlert error={mark.error} />}
+    </>
+  );
+});

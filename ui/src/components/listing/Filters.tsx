@@ -1,0 +1,114 @@
+import { Button, Group, Select, Switch } from "@mantine/core";
+import { useQuery } from "@tanstack/react-query";
+import { connectorsQuery } from "../../api/connections";
+import { tagsQuery } from "../../api/labels";
+import type { ResourceKind } from "../../api/lists";
+import { useCan } from "../../app/session";
+import { SearchBox } from "../../forms/Listing";
+import type { FilterSearch } from "../../forms/list-search";
+import { omit } from "../../format/omit";
+import { text as base } from "../../text/en";
+import { listingText as text } from "../../text/listing";
+
+interface Props {
+  kind: ResourceKind;
+  search: FilterSearch;
+  go: (next: FilterSearch) => void;
+}
+
+/** A list's filter controls. */
+export function Filters({ kind, search, go }: Props) {
+  // A node that does not support tags does not support the other filters either.
+  const may = useCan()("readTags");
+  const isNarrow = Object.keys(omit(search, "page", "search")).length > 0;
+  const set = (name: keyof FilterSearch, change: FilterSearch) =>
+    go({ ...omit(search, "page", name), ...change });
+  return (
+    <Group gap="sm" role="search">
+      <SearchBox
+        label={text.search}
+        value={search.search}
+        onChange={(next) => set("search", next === undefined ? {} : { search: next })}
+      />
+      {may && (
+        <>
+          <TagSelect kind={kind} chosen={search.tag} onChange={(tag) => set("tag", tag ? { tag } : {})} />
+          {kind === "workflows" ? (
+            <Choice
+              label={text.active.any}
+              data={[
+                { value: "true", label: text.active.yes },
+                { value: "false", label: text.active.no },
+              ]}
+              chosen={search.active?.toString()}
+              onChange={(active) => set("active", active ? { active: active === "true" } : {})}
+            />
+          ) : (
+            <TypeSelect
+              kind={kind}
+              chosen={search.type}
+              onChange={(type) => set("type", type ? { type } : {})}
+            />
+          )}
+          <Switch
+            label={text.favourites}
+            checked={search.favourite ?? false}
+            onChange={(event) => set("favourite", event.currentTarget.checked ? { favourite: true } : {})}
+          />
+        </>
+      )}
+      {isNarrow && (
+        <Button variant="subtle" size="compact-sm" onClick={() => go({})}>
+          {base.state.clear}
+        </Button>
+      )}
+    </Group>
+  );
+}
+
+interface Chosen {
+  chosen: string | undefined;
+  onChange: (next: string | null) => void;
+}
+
+function TagSelect({ kind, ...chosen }: Chosen & { kind: ResourceKind }) {
+  const { data: tags } = useQuery(tagsQuery);
+  const known = Object.entries(tags?.[kind] ?? {}).map(([value, n]) => ({
+    value,
+    label: text.tag(value, n),
+  }));
+  if (known.length === 0 && chosen.chosen === undefined) return null;
+  return <Choice label={text.anyTag} data={known} {...chosen} />;
+}
+
+function TypeSelect({ kind, ...chosen }: Chosen & { kind: ResourceKind }) {
+  const { data: connectors } = useQuery(connectorsQuery);
+  const mine = connectors?.filter(({ direction }) => `${direction}s` === kind) ?? [];
+  const data = mine.map(({ type, title }) => ({ value: type, label: title }));
+  return <Choice label={text.anyType} data={data} {...chosen} />;
+}
+
+/** A single-select filter. The selected value is shown even if nothing matches it. */
+function Choice({
+  label,
+  data,
+  chosen,
+  onChange,
+}: Chosen & { label: string; data: { value: string; label: string }[] }) {
+  const isKnown = chosen === undefined || data.some(({ value }) => value === chosen);
+  const all = isKnown ? data : [...data, { value: chosen, label: chosen }];
+  return (
+    <Select
+      aria-label={label}
+      placeholder={label}
+      data={all.toSorted((one, other) => one.label.localeCompare(other.label))}
+      value={chosen ?? null}
+      onChange={onChange}
+      searchable
+      clearable
+      clearButtonProps={{ "aria-label": label }}
+      nothingFoundMessage={text.nothing}
+      w={{ base: "calc(50% - 6px)", xs: 170 }}
+    />
+  );
+}

@@ -1,0 +1,92 @@
+import { NativeSelect, Table, Text } from "@mantine/core";
+import { IconAlertTriangle } from "@tabler/icons-react";
+import type { Column } from "../api/discovery";
+import type { Json } from "../format/exact";
+import { databaseText } from "../text/databases";
+import { remapColumn, targetOf } from "./columns";
+import type { ColumnPair } from "./ColumnLookup";
+import { fits, unmappedColumns } from "./match";
+
+const text = databaseText.columns;
+
+/** The option value for a skipped column. */
+const NOWHERE = "";
+
+/** Formats a column's type for display. */
+export const typeOf = ({ native, kind, list }: Column) => native || `${kind}${list ? "[]" : ""}`;
+
+/** Each source column with its target column and any type mismatch. */
+export function ColumnMatches({
+  sides: { source, target },
+  value,
+  onChange,
+}: {
+  sides: ColumnPair;
+  value: Json | undefined;
+  onChange: (next: Json | undefined) => void;
+}) {
+  const entries = Array.isArray(value) ? value : [];
+  const isMade = target.length === 0;
+  const there = (isMade ? source : target).map((column) => column.name);
+  const filled = new Set(source.flatMap(({ name }) => targetOf(entries, name) ?? []));
+  const empty = unmappedColumns(target, filled);
+  if (source.length === 0) return null;
+  return (
+    <>
+      {isMade && <Text size="xs">{text.missing}</Text>}
+      <Table fz="sm" verticalSpacing={4} layout="fixed" aria-label={text.label}>
+        <Table.Thead>
+          <Table.Tr>
+            <Table.Th>{text.from}</Table.Th>
+            <Table.Th>{text.to}</Table.Th>
+          </Table.Tr>
+        </Table.Thead>
+        <Table.Tbody>
+          {source.map((column) => {
+            const to = targetOf(entries, column.name);
+            const found = target.find((each) => each.name === to);
+            const names = to === undefined || there.includes(to) ? there : [...there, to];
+            return (
+              <Table.Tr key={column.name} data-column={column.name}>
+                <Table.Td style={{ overflowWrap: "anywhere", verticalAlign: "top" }}>
+                  {column.name}{" "}
+                  <Text span size="xs" c="dimmed">
+                    {typeOf(column)}
+                  </Text>
+                </Table.Td>
+                <Table.Td>
+                  <NativeSelect
+                    size="xs"
+                    aria-label={text.target(column.name)}
+                    value={to ?? NOWHERE}
+                    onChange={({ currentTarget: { value: next } }) => {
+                      const all = remapColumn(entries, column, next === NOWHERE ? undefined : next, target);
+                      onChange(all.length === 0 ? undefined : all);
+                    }}
+                    data={[
+                      { value: NOWHERE, label: text.leave },
+                      ...names.map((name) => ({ value: name, label: name })),
+                    ]}
+                  />
+                  {found && !fits(column, found) && (
+                    <Text size="xs" c="var(--mantine-color-yellow-light-color)" mt={2}>
+                      <IconAlertTriangle size={12} aria-hidden /> {misfit(column, found)}
+                    </Text>
+                  )}
+                </Table.Td>
+              </Table.Tr>
+            );
+          })}
+        </Table.Tbody>
+      </Table>
+      {empty.length > 0 && (
+        <Text size="xs" role="status">
+          {text.unfilled(empty.join(", "))}
+        </Text>
+      )}
+    </>
+  );
+}
+
+const misfit = (from: Column, to: Column) =>
+  from.kind === "bytes" ? text.bytes : text.misfit(typeOf(from), typeOf(to));

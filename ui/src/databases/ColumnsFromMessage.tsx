@@ -1,0 +1,54 @@
+import { Button, Stack } from "@mantine/core";
+import { useMutation } from "@tanstack/react-query";
+import type { Side } from "../api/connections";
+import { sampleOf } from "../api/discovery";
+import type { Json, JsonObject } from "../format/exact";
+import { ErrorAlert } from "../components/ErrorAlert";
+import { databaseText } from "../text/databases";
+import { discoveryConfigOf, namingRulesOf } from "./discoveryConfig";
+import { entriesOf } from "./columns";
+import type { ColumnPair } from "./ColumnLookup";
+import { suggestMatches } from "./match";
+import { ColumnMatches } from "./ColumnMatches";
+import { columnsOf } from "./message";
+import { datasetNameOf, readName } from "./names";
+
+/** Suggests an editable column mapping from the fields of the sample message. */
+export function ColumnsFromMessage({
+  side,
+  document,
+  table,
+  fields,
+  value,
+  onChange,
+}: {
+  side: Side;
+  document: JsonObject;
+  table: string;
+  fields: ReadonlyMap<string, string>;
+  value: Json | undefined;
+  onChange: (next: Json | undefined) => void;
+}) {
+  const look = useMutation({
+    mutationFn: async (): Promise<ColumnPair> => {
+      const { quote, home } = namingRulesOf(side, document);
+      const name = readName(table, quote);
+      const found =
+        name && (await sampleOf(side, discoveryConfigOf(side, document), datasetNameOf(name, home)));
+      return { source: columnsOf(fields), target: found?.columns ?? [] };
+    },
+    onSuccess: ({ source, target }) => {
+      const matches = suggestMatches(source, target.length > 0 ? target : source);
+      onChange(entriesOf(matches, target) as unknown as Json);
+    },
+  });
+  return (
+    <Stack gap="xs">
+      <Button size="compact-sm" loading={look.isPending} onClick={() => look.mutate()}>
+        {databaseText.columns.fromMessage}
+      </Button>
+      {look.error && <ErrorAlert error={look.error} />}
+      {look.data && <ColumnMatches sides={look.data} value={value} onChange={onChange} />}
+    </Stack>
+  );
+}

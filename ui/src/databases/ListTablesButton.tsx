@@ -1,0 +1,47 @@
+import { Group, Text } from "@mantine/core";
+import { IconRefresh, IconTable } from "@tabler/icons-react";
+import { ActionButton } from "../components/Action";
+import { ErrorAlert } from "../components/ErrorAlert";
+import { databaseText } from "../text/databases";
+import type { Listing } from "./useListing";
+
+const text = databaseText.list;
+
+/** The button that lists the server's tables, and its error. */
+export function ListTablesButton({ listing, label = text.ask }: { listing: Listing; label?: string }) {
+  const { query, isFilled, isStale, ask } = listing;
+  const isThere = query.data !== undefined;
+  return (
+    <>
+      <Group gap="xs">
+        <ActionButton
+          operation="discover"
+          size="compact-sm"
+          variant={isThere && !isStale ? "subtle" : "light"}
+          leftSection={isThere ? <IconRefresh size={14} aria-hidden /> : <IconTable size={14} aria-hidden />}
+          disabled={!isFilled}
+          loading={query.isFetching}
+          onClick={ask}
+        >
+          {isThere ? text.again : label}
+        </ActionButton>
+        {!isFilled && (
+          <Text size="xs" c="dimmed">
+            {text.unfilled}
+          </Text>
+        )}
+        {isThere && isStale && (
+          <Text size="xs" role="status">
+            {text.stale}
+          </Text>
+        )}
+      </Group>
+      {query.error && !query.isFetching && <ErrorAlert error={query.error} />}
+      {query.data?.length === 0 && (
+        <Text size="sm" role="status">
+          {text.none}
+        </Text>
+      )}
+    </>
+  );
+}

@@ -1,0 +1,48 @@
+import type { Side } from "../api/connections";
+import { member, scalar, without, type Json, type JsonObject } from "../format/exact";
+import { withMember } from "../forms/schema";
+import type { NamingRules } from "./tableSelection";
+import type { TableName, Origin } from "./names";
+
+/** Keys that can hold a database's address. */
+const ADDRESSES = ["connection_string", "host", "path", "uri", "url"];
+
+/** Keys that select data instead of identifying the server. */
+const WANTED = ["tables", "table", "columns", "mapping"];
+
+/** A table list that every source type accepts. Nothing is read from it. */
+const ANY = ["any.*"];
+
+/** Whether a connection has a server address. A stored secret counts. */
+export function hasAddress(document: Json): boolean {
+  const config = member(document, "config");
+  return ADDRESSES.some((name) => scalar(member(config, name)).trim() !== "");
+}
+
+/** The document used for discovery: connection settings only, without fields that may be incomplete. */
+export function discoveryConfigOf(side: Side, document: JsonObject): JsonObject {
+  const config = without((member(document, "config") ?? {}) as JsonObject, WANTED);
+  return withMember(
+    withMember(document, "name", undefined),
+    "config",
+    side === "sources" ? { ...config, tables: ANY } : config,
+  );
+}
+
+/** The origin that messages from a source table carry. MySQL has databases instead of schemas. */
+export function originOf(source: Json, { schema, table = "" }: TableName): Origin {
+  const { quote, home = "" } = namingRulesOf("sources", source);
+  if (quote === "`") return { database: schema ?? home, schema: "", table };
+  const database = scalar(member(member(source, "config"), "dbname"));
+  return { database, schema: schema ?? home, table };
+}
+
+/** The table naming rules for a connection. */
+export function namingRulesOf(side: Side, document: Json): NamingRules {
+  const isMysql = scalar(member(document, "type")).startsWith("mysql");
+  const database = scalar(member(member(document, "config"), "dbname"));
+  return {
+    quote: isMysql && side === "sources" ? "`" : '"',
+    home: isMysql ? database || undefined : "public",
+  };
+}

@@ -1,0 +1,74 @@
+import { expect, test } from "vitest";
+import { Catalog, TableSelection, type NamingRules } from "./tableSelection";
+import { originOf } from "./discoveryConfig";
+import { resolveTableName, readName, formatTableName } from "./names";
+
+const POSTGRES: NamingRules = { quote: '"', home: "public" };
+const MYSQL: NamingRules = { quote: "`", home: undefined };
+const table = (schema: string, name: string) => ({ schema, name });
+
+test("a name is read as it is written, whatever stands in it", () => {
+  for (const [schema, name] of [
+    ["public", "orders"],
+    ["Shop", "odd.name"],
+    ['a"b', "c`d"],
+    ["s", "*"],
+    ["s", "two words"],
+  ] as const) {
+    for (const quote of ['"', "`"] as const)
+      expect(readName(formatTableName(table(schema, name), quote), quote)).toEqual({ schema, table: name });
+  }
+  expect(readName("shop.*", '"')).toEqual({ schema: "shop", table: undefined });
+  for (const wrong of ["", "a.", ".a", "a.b.c", '"a', '"a"b', "*"])
+    expect(readName(wrong, '"')).toBeUndefined();
+});
+
+test("ticking leaves what was typed by hand, and finds a table under each of its names", () => {
+  const chosen = new TableSelection(["orders", "gone.table", "crm.*", "not a.name.at all"], POSTGRES);
+  expect(chosen.by(table("public", "orders"))).toBe("name");
+  expect(chosen.by(table("crm", "people"))).toBe("schema");
+  expect(chosen.by(table("other", "orders"))).toBeUndefined();
+  expect(chosen.toggled(table("public", "items")).at(-1)).toBe("public.items");
+  const without = ["gone.table", "crm.*", "not a.name.at all"];
+  expect(chosen.toggled(table("public", "orders"))).toEqual(without);
+});
+
+test("all of a schema takes the place of its tables", () => {
+  const chosen = new TableSelection(["crm.people", "orders"], POSTGRES);
+  const all = chosen.toggledAll("crm");
+  expect(all).toEqual(["orders", "crm.*"]);
+  expect(new TableSelection(all, POSTGRES).toggledAll("crm")).toEqual(["orders"]);
+});
+
+test("what is not on the server is told", () => {
+  const there = [table("public", "orders"), table("shop", "items")];
+  const catalog = new Catalog(there, POSTGRES);
+  const entries = ["orders", "public.lines", "shop.*", "crm.*", "items"];
+  expect(entries.filter((entry) => !catalog.has(entry))).toEqual(["public.lines", "crm.*", "items"]);
+  const anywhere = new Catalog(there, MYSQL);
+  expect([anywhere.find("items"), anywhere.find("lines")]).toEqual([there[1], undefined]);
+});
+
+test("thousands of tables are found and chosen at once", () => {
+  const there = Array.from({ length: 5_000 }, (_, at) => table(`s${at % 7}`, `table_${at}`));
+  const names = there.map((each) => formatTableName(each, '"'));
+  const chosen = new TableSelection(names, POSTGRES);
+  expect(there.every((each) => chosen.by(each) === "name")).toBe(true);
+  const catalog = new Catalog(there, POSTGRES);
+  expect(names.map((name) => catalog.find(name))).toEqual(there);
+});
+
+test("a message fills the places of its table's name", () => {
+  const to = (type: string, route: string) => {
+    const source = { type, config: { dbname: "shop" } };
+    return resolveTableName(
+      readName(route, '"') ?? fail(),
+      originOf(source, readName("orders", '"') ?? fail()),
+    );
+  };
+  const fail = () => ({ schema: undefined, table: undefined });
+  expect(to("postgres_cdc", "{schema}.{table}")).toEqual({ schema: "public", table: "orders" });
+  expect(to("postgres_cdc", "{database}_{table}")).toEqual({ schema: undefined, table: "shop_orders" });
+  // MySQL has no schemas, so its rows go to the target's default schema.
+  expect(to("mysql_cdc", "{schema}.{table}")).toEqual({ schema: undefined, table: "orders" });
+});

@@ -1,0 +1,95 @@
+import type { Dataset } from "../api/discovery";
+import { allOf, readName, formatTableName, type Quote } from "./names";
+
+/** Rules for parsing table names. */
+export interface NamingRules {
+  readonly quote: Quote;
+  /** The default schema, if known. */
+  readonly home: string | undefined;
+}
+
+/** Whether a table is selected by name or through its schema. */
+export type SelectedBy = "name" | "schema";
+
+type Table = Pick<Dataset, "schema" | "name">;
+
+const keyOf = (schema: string | undefined, table: string) => JSON.stringify([schema ?? null, table]);
+
+/** A parsed table list. Built once, then queried for each of thousands of tables. */
+export class TableSelection {
+  private readonly names = new Set<string>();
+  private readonly schemas = new Set<string>();
+
+  constructor(
+    readonly entries: readonly string[],
+    private readonly place: NamingRules,
+  ) {
+    for (const entry of entries) {
+      const name = readName(entry, place.quote);
+      if (name?.table !== undefined) this.names.add(keyOf(name.schema ?? place.home, name.table));
+      else if (name?.schema !== undefined) this.schemas.add(name.schema);
+    }
+  }
+
+  /** Whether and how a table is selected. */
+  by({ schema, name }: Table): SelectedBy | undefined {
+    if (this.names.has(keyOf(schema, name)) || this.names.has(keyOf(undefined, name))) return "name";
+    return this.schemas.has(schema) ? "schema" : undefined;
+  }
+
+  /** Whether a whole schema is selected. */
+  all(schema: string): boolean {
+    return this.schemas.has(schema);
+  }
+
+  /** Returns the list with a table added, or removed under all its names. Other entries are preserved. */
+  toggled(table: Table): string[] {
+    if (this.by(table) !== "name") return [...this.entries, formatTableName(table, this.place.quote)];
+    return this.entries.filter((entry) => new TableSelection([entry], this.place).by(table) !== "name");
+  }
+
+  /** Returns the list with a whole schema added in place of its individual tables, or removed. */
+  toggledAll(schema: string): string[] {
+    const isOf = (entry: string) => {
+      const name = readName(entry, this.place.quote);
+      return name !== undefined && (name.schema ?? this.place.home) === schema;
+    };
+    const others = this.entries.filter((entry) => !isOf(entry));
+    if (!this.all(schema)) return [...others, allOf(schema, this.place.quote)];
+    return this.entries.filter((entry) => entry !== "" && !(isOf(entry) && entry.endsWith(".*")));
+  }
+}
+
+/** Looks up existing tables by their configured names. */
+export class Catalog<T extends Table> {
+  private readonly tables = new Map<string, T>();
+  private readonly schemas = new Set<string>();
+
+  constructor(
+    tables: readonly T[],
+    private readonly place: NamingRules,
+  ) {
+    for (const table of tables) {
+      this.schemas.add(table.schema);
+      this.tables.set(keyOf(table.schema, table.name), table);
+      // Without a default schema, an unqualified name resolves to the first match.
+      const plain = keyOf(undefined, table.name);
+      if (!this.tables.has(plain)) this.tables.set(plain, table);
+    }
+  }
+
+  /** The table that an entry refers to. */
+  find(entry: string): T | undefined {
+    const name = readName(entry, this.place.quote);
+    return name?.table === undefined
+      ? undefined
+      : this.tables.get(keyOf(name.schema ?? this.place.home, name.table));
+  }
+
+  /** Whether an entry refers to something that exists. */
+  has(entry: string): boolean {
+    const name = readName(entry, this.place.quote);
+    const isSchema = name?.schema !== undefined && name.table === undefined;
+    return isSchema ? this.schemas.has(name.schema) : this.find(entry) !== undefined;
+  }
+}

@@ -1,0 +1,67 @@
+import { ScrollArea, Table } from "@mantine/core";
+import { useState } from "react";
+import { useZone } from "../app/clock";
+import { absolute } from "../format/time";
+import { historyText } from "../text/history";
+import type { Curve } from "./curves";
+import { formatValue } from "./formatValue";
+
+const text = historyText.charts;
+
+/** Maximum table rows. */
+const ROWS_MAX = 400;
+
+interface Props {
+  readonly times: readonly number[];
+  readonly curves: readonly Curve[];
+}
+
+/**
+ * The chart data as a table, for screen readers and exact values. Rows are rendered only while it is open.
+ */
+export function ChartTable(props: Props) {
+  const [isOpen, setOpen] = useState(false);
+  return (
+    <details onToggle={(event) => setOpen(event.currentTarget.open)}>
+      <summary>{text.table}</summary>
+      {isOpen && <Rows {...props} />}
+    </details>
+  );
+}
+
+/** Newest first. */
+function Rows({ times, curves }: Props) {
+  const zone = useZone((state) => state.zone);
+  const known = times.map((_, at) => at).filter((at) => curves.some((curve) => curve.values[at] != null));
+  return (
+    <ScrollArea.Autosize mah={320} type="auto" viewportProps={{ tabIndex: 0, "aria-label": text.title }}>
+      <Table aria-label={text.title} fz="sm">
+        <Table.Thead>
+          <Table.Tr>
+            <Table.Th>{text.time}</Table.Th>
+            {curves.map((curve) => (
+              <Table.Th key={curve.key} ta="right">
+                {curve.label}
+              </Table.Th>
+            ))}
+          </Table.Tr>
+        </Table.Thead>
+        <Table.Tbody>
+          {known
+            .slice(-ROWS_MAX)
+            .reverse()
+            .map((at) => (
+              <Table.Tr key={at}>
+                <Table.Td>{absolute((times[at] ?? 0) * 1000, zone).slice(5, 19)}</Table.Td>
+                {curves.map((curve) => (
+                  <Table.Td key={curve.key} ta="right">
+                    {formatValue(curve.values[at], curve.unit)}
+                  </Table.Td>
+                ))}
+              </Table.Tr>
+            ))}
+        </Table.Tbody>
+      </Table>
+    </ScrollArea.Autosize>
+  );
+}

@@ -1,0 +1,30 @@
+import { memo } from "react";
+import classes from "./history.module.css";
+
+/** A decorative sparkline. The adjacent number shows the current value. */
+export const Sparkline = memo(function Sparkline({ values }: { values: readonly (number | null)[] }) {
+  const most = Math.max(1, ...values.map((value) => value ?? 0));
+  const step = 100 / Math.max(1, values.length - 1);
+  let path = "";
+  let isDrawn = false;
+  for (const [at, value] of values.entries()) {
+    if (value === null) {
+      isDrawn = false;
+      continue;
+    }
+    const y = 30 - (28 * value) / most;
+    path += `${isDrawn ? "L" : "M"}${(at * step).toFixed(1)} ${y.toFixed(1)}`;
+    isDrawn = true;
+  }
+  return (
+    <svg viewBox="0 0 100 32" preserveAspectRatio="none" className={classes["spark"]} aria-hidden>
+      <path
+        d={path}
+        fill="none"
+        stroke="var(--mantine-color-anchor)"
+        strokeWidth={1.5}
+        vectorEffect="non-scaling-stroke"
+      />
+    </svg>
+  );
+});

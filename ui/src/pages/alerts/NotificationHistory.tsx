@@ -1,0 +1,68 @@
+import { Badge, Group, Stack, Text, Title, Tooltip } from "@mantine/core";
+import { useQuery } from "@tanstack/react-query";
+import { noticesQuery, type Notice } from "../../api/alerts";
+import { Loaded } from "../../components/Loaded";
+import { ServerMessage } from "../../components/ServerMessage";
+import { StackTable, type Column } from "../../components/StackTable";
+import { Ago } from "../../components/Time";
+import { alertsText } from "../../text/alerts";
+
+const words = alertsText.notices;
+const COLOURS = { waits: "yellow", sent: "teal", given_up: "red" } as const;
+
+/** Sent notifications and their delivery status. */
+export function NotificationHistory() {
+  const query = useQuery(noticesQuery);
+  return (
+    <Stack gap="xs" component="section" aria-label={words.title}>
+      <Title order={2}>{words.title}</Title>
+      <Loaded query={query}>
+        {({ data }) =>
+          data.length === 0 ? (
+            <Text c="dimmed">{words.none}</Text>
+          ) : (
+            <StackTable label={words.title} rows={data} columns={COLUMNS} rowKey={(notice) => notice.id} />
+          )
+        }
+      </Loaded>
+    </Stack>
+  );
+}
+
+const COLUMNS: Column<Notice>[] = [
+  { key: "at", label: words.columns.at, width: 120, cell: (notice) => <Ago ms={notice.at_ms} /> },
+  { key: "text", label: words.columns.text, cell: (notice) => <NotificationText notice={notice} /> },
+  {
+    key: "ways",
+    label: words.columns.ways,
+    plain: true,
+    cell: (notice) => <ChannelBadges notice={notice} />,
+  },
+];
+
+function NotificationText({ notice }: { notice: Notice }) {
+  const [first, ...others] = notice.lines;
+  const more = others.length + notice.left_out;
+  if (!first) return null;
+  return (
+    <Text size="sm">
+      {words.what[first.what]}
+      <ServerMessage>{first.text}</ServerMessage>
+      {more > 0 && words.more(more)}
+    </Text>
+  );
+}
+
+function ChannelBadges({ notice }: { notice: Notice }) {
+  return (
+    <Group gap={6}>
+      {notice.deliveries.map(({ channel, state, error }) => (
+        <Tooltip key={channel} label={error ?? words.states[state]}>
+          <Badge color={COLOURS[state]} variant="light" tabIndex={0}>
+            {`${alertsText.channels[channel]}: ${words.states[state]}`}
+          </Badge>
+        </Tooltip>
+      ))}
+    </Group>
+  );
+}

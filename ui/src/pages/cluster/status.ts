@@ -1,0 +1,44 @@
+import type { Backlog, Cluster } from "../../api/cluster";
+import { grouped } from "../../format/numbers";
+import { cluster as words } from "../../text/cluster";
+import { isReachable } from "../dashboard/quorum";
+
+/** Describes the cluster's fault tolerance or loss of quorum. */
+export function quorum(cluster: Cluster): string {
+  if (cluster.term == null) return words.noQuorum;
+  const voters = cluster.members.filter((member) => member.voter).length;
+  const heard = cluster.members.filter((member) => member.voter && isReachable(member)).length;
+  if (!cluster.writable && heard * 2 <= voters) return words.quorumLost(heard, voters);
+  return voters === 1 ? words.single : words.survives(cluster.survives, voters);
+}
+
+/** Whether the nodes host the store themselves, which enables leadership transfer and removal. */
+export function hostsStore(cluster: Cluster): boolean {
+  return cluster.term != null;
+}
+
+/** A stream's state. */
+export function backlogStateOf(backlog: Backlog): "barred" | "stranded" | "inUse" {
+  if (backlog.barred) return "barred";
+  return backlog.stranded ? "stranded" : "inUse";
+}
+
+/** The total messages in some streams. If a count is unknown, the total is a lower bound. */
+export function messagesOf(backlogs: readonly Backlog[]): string {
+  const known = backlogs.flatMap((backlog) => backlog.messages ?? []);
+  if (known.length === 0 && backlogs.length > 0) return "–";
+  const sum = grouped(known.reduce((all, each) => all + each, 0));
+  return known.length < backlogs.length ? `≥ ${sum}` : sum;
+}
+
+const ORDER = { stranded: 0, inUse: 1, barred: 2 } as const;
+
+/** Sorts streams that need attention first. */
+export function byUrgency(backlogs: readonly Backlog[]): Backlog[] {
+  return [...backlogs].sort(
+    (a, b) =>
+      ORDER[backlogStateOf(a)] - ORDER[backlogStateOf(b)] ||
+      (b.messages ?? 0) - (a.messages ?? 0) ||
+      a.stream.localeCompare(b.stream),
+  );
+}

@@ -1,0 +1,97 @@
+import { Group, Stack } from "@mantine/core";
+import { useMutation } from "@tanstack/react-query";
+import type { ReactNode } from "react";
+import { OPERATIONS, testConnection, type Side } from "../../api/connections";
+import { asProblem } from "../../api/problem";
+import { useCan } from "../../app/session";
+import { attachToFields } from "../../forms/fieldErrors";
+import { focusField } from "../../forms/focus";
+import { Problems } from "../../forms/Problems";
+import type { JsonObject } from "../../format/exact";
+import { ActionButton } from "../../components/Action";
+import { ErrorAlert } from "../../components/ErrorAlert";
+import { connectionText as text } from "../../text/connections";
+import { text as base } from "../../text/en";
+import { ConnectionTestResult } from "./ConnectionTestResult";
+
+interface Save {
+  readonly error: unknown;
+  readonly isPending: boolean;
+  readonly reset: () => void;
+}
+
+/** Tests a source or sink before saving. Errors come from the more recent of the save and the test. */
+export function useConnectionTest(side: Side, value: JsonObject, save: Save) {
+  const test = useMutation({ mutationFn: () => testConnection(side, value) });
+  const failed = save.error ?? test.error;
+  return { side, save, test, failed, problems: failed ? attachToFields(asProblem(failed).at) : [] };
+}
+
+/** A form that is saved by its button or by Enter in any field. */
+export function SavedForm({
+  trying,
+  saves,
+  onSave,
+  children,
+}: {
+  trying: ReturnType<typeof useConnectionTest>;
+  saves: "create" | "update";
+  onSave: () => void;
+  children: ReactNode;
+}) {
+  const may = useCan()(OPERATIONS[trying.side][saves]);
+  return (
+    <form
+      noValidate
+      onSubmit={(event) => {
+        event.preventDefault();
+        if (!may || trying.save.isPending) return;
+        trying.test.reset();
+        onSave();
+      }}
+    >
+      <Stack gap="md" maw={720}>
+        {children}
+      </Stack>
+    </form>
+  );
+}
+
+interface Props {
+  trying: ReturnType<typeof useConnectionTest>;
+  /** The API operation used to save. */
+  saves: "create" | "update";
+  /** The error is shown elsewhere. */
+  isTold?: boolean;
+  /** Additional actions. */
+  children?: ReactNode;
+}
+
+/** The save and test buttons, and their results. */
+export function SaveAndTest({ trying, saves, isTold = false, children }: Props) {
+  const { side, save, test, failed, problems } = trying;
+  return (
+    <>
+      <Problems title={text.problems} problems={problems} onGo={focusField} />
+      {failed != null && problems.length === 0 && !isTold && <ErrorAlert error={failed} />}
+      {test.data && <ConnectionTestResult probe={test.data} />}
+      <Group gap="xs">
+        <ActionButton operation={OPERATIONS[side][saves]} loading={save.isPending} type="submit">
+          {base.action.save}
+        </ActionButton>
+        <ActionButton
+          operation={OPERATIONS[side].test}
+          variant="default"
+          loading={test.isPending}
+          onClick={() => {
+            save.reset();
+            test.mutate();
+          }}
+        >
+          {text.test.run}
+        </ActionButton>
+        {children}
+      </Group>
+    </>
+  );
+}

@@ -1,0 +1,44 @@
+import { deleteConnection, OPERATIONS, readConnection, testSaved, type Side } from "../../api/connections";
+import type { BulkAction } from "../../components/bulk/BulkToolbar";
+import { attempt, DONE, failed } from "../../components/bulk/outcome";
+import { bulkText } from "../../text/bulk";
+import { connectionText } from "../../text/connections";
+
+const { effect, used } = connectionText.bulk;
+
+const tested = (side: Side, id: string) =>
+  attempt(async () => {
+    const { ok, step, message, findings } = await testSaved(side, id);
+    const why = message || findings?.map(({ text }) => text).join(" ");
+    return ok ? DONE : failed(why ? `${step}: ${why}` : step);
+  });
+
+/** The server rejects deleting one that a workflow uses. */
+const deleted = (side: Side, id: string) =>
+  attempt(
+    async () => {
+      const { etag } = await readConnection(side, id);
+      await deleteConnection(side, id, etag);
+      return DONE;
+    },
+    ({ status }) => (status === 409 ? used : undefined),
+  );
+
+const bulkActionsOf = (side: Side): readonly BulkAction[] => [
+  {
+    verb: bulkText.verb.test,
+    operation: OPERATIONS[side].testSaved,
+    effect: effect.test,
+    act: (id) => tested(side, id),
+  },
+  {
+    verb: bulkText.verb.delete,
+    operation: OPERATIONS[side].delete,
+    effect: effect.delete,
+    danger: true,
+    act: (id) => deleted(side, id),
+  },
+];
+
+/** Bulk actions for sources and sinks. */
+export const BULK_ACTIONS = { sources: bulkActionsOf("sources"), sinks: bulkActionsOf("sinks") } as const;

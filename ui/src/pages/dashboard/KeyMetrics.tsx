@@ -1,0 +1,92 @@
+import { Card, Group, SimpleGrid, Text } from "@mantine/core";
+import { useQuery } from "@tanstack/react-query";
+import { memo, useMemo, type ReactNode } from "react";
+import { clusterQuery, type Cluster } from "../../api/cluster";
+import { historyQuery, type History, type Range } from "../../api/history";
+import type { SummarizedWorkflow } from "../../app/summaries";
+import { bytes, count, rate } from "../../format/numbers";
+import { span } from "../../format/time";
+import { trimLeadingGap, rates } from "../../history/curves";
+import { Sparkline } from "../../history/Sparkline";
+import { LinkAnchor } from "../../components/LinkAnchor";
+import { dashboardText } from "../../text/dashboard";
+import { byFreeSpace, totals } from "./order";
+
+const words = dashboardText.numbers;
+
+const LOOK = (
+  <LinkAnchor to="/dead-letters" size="xs">
+    {words.look}
+  </LinkAnchor>
+);
+
+/** The fullest disk, already formatted, because the raw byte count changes on every poll. */
+function fullestDisk({ members }: Cluster) {
+  const [node] = byFreeSpace(members);
+  return node && { free: bytes(node.disk.free_bytes), of: words.of(bytes(node.disk.total_bytes), node.name) };
+}
+
+function linesOf(history: History) {
+  const { taken, waiting, dead_letters: dead, free_bytes: free } = history.whole;
+  const line = (values: readonly (number | null | undefined)[]) => values.map((value) => value ?? null);
+  return { taken: rates(history, taken), waiting: line(waiting), dead: line(dead), free: free && line(free) };
+}
+
+/** Total throughput, backlog and dead letters, with sparklines. */
+export function KeyMetrics({
+  summarized,
+  range,
+}: {
+  summarized: readonly SummarizedWorkflow[];
+  range: Range;
+}) {
+  const { data: history } = useQuery({ ...historyQuery({}, range), select: trimLeadingGap });
+  const { data: fullest } = useQuery({ ...clusterQuery, select: fullestDisk });
+  const lines = useMemo(() => history && linesOf(history), [history]);
+  const now = totals(summarized);
+  return (
+    <SimpleGrid cols={{ base: 2, md: 4 }} spacing="xs" component="section" aria-label={words.title}>
+      <Figure name={words.in} value={rate(now.inRate)} values={lines?.taken}>
+        {words.out(rate(now.outRate))}
+      </Figure>
+      <Figure name={words.waiting} value={count(now.waiting)} values={lines?.waiting}>
+        {now.oldestMs === undefined ? words.nothingOld : words.oldest(span(now.oldestMs))}
+      </Figure>
+      <Figure name={words.dead} value={count(now.dead)} values={lines?.dead}>
+        {LOOK}
+      </Figure>
+      <Figure name={words.disk} value={fullest?.free ?? "–"} values={lines?.free}>
+        {fullest?.of}
+      </Figure>
+    </SimpleGrid>
+  );
+}
+
+const Figure = memo(function Figure({
+  name,
+  value,
+  values,
+  children,
+}: {
+  name: string;
+  value: string;
+  values: readonly (number | null)[] | undefined;
+  children: ReactNode;
+}) {
+  return (
+    <Card withBorder p="sm" data-number={name}>
+      <Text size="xs" c="dimmed">
+        {name}
+      </Text>
+      <Group justify="space-between" wrap="nowrap" gap="sm">
+        <Text fw={600} fz={22} lh={1.3} style={{ whiteSpace: "nowrap" }}>
+          {value}
+        </Text>
+        <div style={{ flex: 1, minWidth: 0, maxWidth: 140 }}>{values && <Sparkline values={values} />}</div>
+      </Group>
+      <Text size="xs" c="dimmed" component="div" truncate>
+        {children}
+      </Text>
+    </Card>
+  );
+});

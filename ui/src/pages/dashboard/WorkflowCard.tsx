@@ -1,0 +1,79 @@
+import { Card, Stack, Text } from "@mantine/core";
+import { memo, type ReactNode } from "react";
+import { useNameOf } from "../../app/names";
+import type { SummarizedWorkflow } from "../../app/summaries";
+import { count, rate } from "../../format/numbers";
+import { LinkAnchor } from "../../components/LinkAnchor";
+import { ServerMessage } from "../../components/ServerMessage";
+import { waitingMessages } from "../../status/states";
+import { WorkflowName } from "../../status/WorkflowName";
+import { dashboardText } from "../../text/dashboard";
+import { slowest, statusOf } from "./order";
+import classes from "./WorkflowCard.module.css";
+
+/** A workflow's status summary, throughput and backlog. */
+export function WorkflowCard(summarized: SummarizedWorkflow) {
+  const { workflow, metrics, statusSummary } = summarized;
+  const status = statusOf(summarized);
+  const nameOf = useNameOf();
+  const lagging = status?.sinks.filter((sink) => sink.lagging && sink.blocked == null) ?? [];
+  const words = dashboardText.figures;
+  return (
+    <Card withBorder p="sm">
+      <div className={classes["card"]}>
+        <Stack gap={4} className={classes["words"] ?? ""}>
+          <WorkflowName id={workflow.id} health={statusSummary.health} />
+          {statusSummary.detail && (
+            <Text size="sm" className={classes["name"] ?? ""}>
+              <ServerMessage>{statusSummary.detail}</ServerMessage>
+            </Text>
+          )}
+          {lagging.length > 0 && (
+            <Text size="sm">
+              {dashboardText.lagging(lagging.map(({ id }) => nameOf("sink", id)).join(", "))}
+            </Text>
+          )}
+        </Stack>
+        <dl className={classes["figures"]}>
+          <Figure name={words.in}>{rate(metrics?.inRate)}</Figure>
+          <Figure name={words.out}>{rate(slowest(metrics?.outRates))}</Figure>
+          <Figure name={words.waiting}>{count(status ? waitingMessages(status) : null)}</Figure>
+          <Dead workflow={workflow.id} letters={status?.dead_letters} />
+        </dl>
+      </div>
+    </Card>
+  );
+}
+
+const Dead = memo(function Dead({
+  workflow,
+  letters,
+}: {
+  workflow: string;
+  letters: number | null | undefined;
+}) {
+  return (
+    <Figure name={dashboardText.figures.dead}>
+      {letters == null || letters === 0 ? (
+        count(letters)
+      ) : (
+        <LinkAnchor to="/dead-letters" search={{ workflow }} inherit>
+          {dashboardText.deadLetters(count(letters))}
+        </LinkAnchor>
+      )}
+    </Figure>
+  );
+});
+
+const Figure = memo(function Figure({ name, children }: { name: string; children: ReactNode }) {
+  return (
+    <div>
+      <Text component="dt" size="xs" c="dimmed">
+        {name}
+      </Text>
+      <Text component="dd" size="sm" m={0}>
+        {children}
+      </Text>
+    </div>
+  );
+});

@@ -1,0 +1,50 @@
+import { Text } from "@mantine/core";
+import type { SummarizedWorkflow } from "../../app/summaries";
+import { rate } from "../../format/numbers";
+import { ServerMessage } from "../../components/ServerMessage";
+import { StackTable, type Column } from "../../components/StackTable";
+import { WorkflowName } from "../../status/WorkflowName";
+import { dashboardText } from "../../text/dashboard";
+import { slowest } from "./order";
+
+const words = dashboardText.figures;
+
+const COLUMNS: readonly Column<SummarizedWorkflow>[] = [
+  {
+    key: "workflow",
+    label: words.workflow,
+    cell: ({ workflow, statusSummary }) => <WorkflowName id={workflow.id} health={statusSummary.health} />,
+  },
+  {
+    key: "says",
+    label: words.says,
+    plain: true,
+    cell: ({ statusSummary }) =>
+      statusSummary.detail && (
+        <Text size="sm" c="dimmed">
+          <ServerMessage>{statusSummary.detail}</ServerMessage>
+        </Text>
+      ),
+  },
+  { key: "in", label: words.in, end: true, width: 80, cell: ({ metrics }) => rate(metrics?.inRate) },
+  {
+    key: "out",
+    label: words.out,
+    end: true,
+    width: 80,
+    cell: ({ metrics }) => rate(slowest(metrics?.outRates)),
+  },
+];
+
+/** Workflows that need no attention, one row each. */
+export function WorkflowTable({
+  title,
+  summarized,
+}: {
+  title: string;
+  summarized: readonly SummarizedWorkflow[];
+}) {
+  return (
+    <StackTable label={title} rows={summarized} columns={COLUMNS} rowKey={({ workflow }) => workflow.id} />
+  );
+}

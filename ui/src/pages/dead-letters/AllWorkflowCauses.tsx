@@ -1,0 +1,36 @@
+import { Stack, Text } from "@mantine/core";
+import { useQuery } from "@tanstack/react-query";
+import { causesQuery } from "../../api/deadLetters";
+import { Loaded } from "../../components/Loaded";
+import { deadLetters as words } from "../../text/deadLetters";
+import { Causes } from "./Causes";
+import { unresponsiveNodes } from "./letters";
+import { NoDeadLetters, UnresponsiveNodes } from "./NoDeadLetters";
+
+/** Dead letter causes across all workflows. */
+export function AllWorkflowCauses() {
+  const query = useQuery(causesQuery());
+  return (
+    <Loaded query={query}>
+      {(found) => {
+        const away = unresponsiveNodes(found);
+        return (
+          <Stack gap="md">
+            <UnresponsiveNodes nodes={away} />
+            {found.total === 0 ? (
+              <NoDeadLetters known={away.length === 0} />
+            ) : (
+              <>
+                <Text fw={600} size="lg" role="status">
+                  {words.sum(found.total, found.groups)}
+                </Text>
+                <Causes causes={found.groups} ofMany />
+              </>
+            )}
+            {!found.complete && <Text size="sm">{words.incomplete}</Text>}
+          </Stack>
+        );
+      }}
+    </Loaded>
+  );
+}

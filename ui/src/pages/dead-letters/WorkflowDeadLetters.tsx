@@ -1,0 +1,86 @@
+import { Group, Stack, Title } from "@mantine/core";
+import { useQuery } from "@tanstack/react-query";
+import { causesQuery, lettersQuery } from "../../api/deadLetters";
+import { ErrorAlert } from "../../components/ErrorAlert";
+import { LinkAnchor } from "../../components/LinkAnchor";
+import { Loaded } from "../../components/Loaded";
+import { deadLetters as words } from "../../text/deadLetters";
+import { Causes } from "./Causes";
+import type { Go } from "./DeadLettersPage";
+import { FilterBar } from "./FilterBar";
+import { DeadLetterList } from "./DeadLetterList";
+import { isOf, unresponsiveNodes } from "./letters";
+import { NoDeadLetters, UnresponsiveNodes } from "./NoDeadLetters";
+import { filterOf, type LetterSearch } from "./search";
+
+/** Rows per node on each page. */
+export const PAGE = 50;
+
+/** A workflow's dead letters: causes, then the list. */
+export function WorkflowDeadLetters({
+  workflow,
+  search,
+  go,
+}: {
+  workflow: string;
+  search: LetterSearch;
+  go: Go;
+}) {
+  const filter = filterOf(search);
+  const causes = useQuery(causesQuery(workflow));
+  const from = search.from === undefined ? {} : { from: search.from };
+  const list = useQuery(lettersQuery(workflow, filter, { limit: PAGE, ...from }));
+  // If the list includes closed dead letters, its total is not the actionable count.
+  const open = useQuery({
+    ...lettersQuery(workflow, { ...filter, closed: false }, { limit: 1 }),
+    enabled: filter.closed === true,
+  });
+  const openTotal = (filter.closed === true ? open : list).data?.total;
+  const away = causes.data ? unresponsiveNodes(causes.data) : [];
+  const all = causes.data?.groups ?? [];
+  const chosen = all.filter((cause) => isOf(cause, filter));
+  const shown = chosen.length > 0 ? chosen : all;
+  // Do not repeat the cause that is shown above the list.
+  const isOne = chosen.length === 1 || all.length === 1;
+  const isNarrow = Object.keys(filter).length > 0;
+  return (
+    <Stack gap="md">
+      <UnresponsiveNodes nodes={away} />
+      {causes.error && <ErrorAlert error={causes.error} retry={() => void causes.refetch()} />}
+      {all.length > 0 && (
+        <Stack gap="xs">
+          <Group gap="sm" align="baseline">
+            <Title order={2}>{isOne ? words.cause : words.causes}</Title>
+            {shown.length < all.length && (
+              <LinkAnchor to="/dead-letters" search={{ workflow }} size="sm">
+                {words.allCauses(all.length)}
+              </LinkAnchor>
+            )}
+          </Group>
+          <Causes causes={shown} chosen={isOne} />
+        </Stack>
+      )}
+      {causes.data?.total === 0 && !isNarrow ? (
+        <NoDeadLetters known={away.length === 0} />
+      ) : (
+        <>
+          <FilterBar causes={causes.data} filter={filter} total={list.data?.total} go={go} />
+          <Loaded query={list}>
+            {(page) => (
+              <DeadLetterList
+                workflow={workflow}
+                page={page}
+                filter={filter}
+                ofOne={isOne}
+                from={search.from}
+                openTotal={openTotal}
+                total={causes.data?.total}
+                go={go}
+              />
+            )}
+          </Loaded>
+        </>
+      )}
+    </Stack>
+  );
+}

@@ -1,0 +1,105 @@
+import { Button, Select, Stack, Text } from "@mantine/core";
+import { useDisclosure } from "@mantine/hooks";
+import { useQuery } from "@tanstack/react-query";
+import { connectionQuery, connectionsQuery, connectorsQuery, documentOf } from "../../api/connections";
+import { useCan } from "../../app/session";
+import type { GraphNode } from "../../editor/graph";
+import { namesOf } from "../../format/connection";
+import type { JsonObject } from "../../format/exact";
+import { Loaded } from "../../components/Loaded";
+import { editorText } from "../../text/editor";
+import { EditConnection } from "../connections/EditConnection";
+import { NewConnection } from "../connections/NewConnection";
+
+const text = editorText.end;
+
+/** The option label of an existing source or sink. */
+function labelOf(connection: JsonObject): string {
+  const { title, more } = namesOf(connection);
+  return more === "" ? title : `${title}: ${more}`;
+}
+
+/** Prefix of the options that create a new source or sink. */
+const NEW = "+";
+
+/** Selects or creates the source or sink that a step references. */
+export function ConnectionSettings({
+  node,
+  type,
+  readOnly,
+  onChoose,
+  onMake,
+}: {
+  node: GraphNode & { readonly type: "source" | "sink" };
+  /** The connector type being created. */
+  type: string | undefined;
+  readOnly: boolean;
+  onChoose: (id: string) => void;
+  onMake: (type: string | undefined) => void;
+}) {
+  const side = `${node.type}s` as const;
+  const may = useCan();
+  const [isOpen, { toggle }] = useDisclosure(false);
+  const { data: connectors = [] } = useQuery(connectorsQuery);
+  const { data: all } = useQuery(connectionsQuery(side, { page: 1, limit: 200 }));
+  const kinds = connectors.filter((each) => each.direction === node.type);
+  const making = kinds.find((each) => each.type === type);
+  const held = useQuery({
+    ...connectionQuery(side, node.ref_id ?? ""),
+    enabled: Boolean(node.ref_id) && !making,
+  });
+  const there = all?.data.map((each) => ({ value: each.id, label: labelOf(documentOf(each)) })) ?? [];
+  const isListed = !node.ref_id || there.some(({ value }) => value === node.ref_id);
+  const known = isListed ? there : [{ value: node.ref_id ?? "", label: node.ref_id ?? "" }, ...there];
+  return (
+    <Stack gap="sm">
+      <Select
+        label={text.which[node.type]}
+        placeholder={text.choose}
+        searchable
+        disabled={readOnly}
+        value={making ? `${NEW}${making.type}` : node.ref_id || null}
+        data={[
+          { group: text.saved, items: known },
+          {
+            group: text.new,
+            items: kinds.map((each) => ({ value: `${NEW}${each.type}`, label: text.make(each.title) })),
+          },
+        ]}
+        onChange={(value) => {
+          if (value === null) return;
+          if (value.startsWith(NEW)) onMake(value.slice(NEW.length));
+          else onChoose(value);
+        }}
+      />
+      {making && may(side === "sources" ? "createSource" : "createSink") && (
+        <NewConnection
+          key={making.type}
+          side={side}
+          connector={making}
+          onOther={() => onMake(undefined)}
+          onMade={onChoose}
+        />
+      )}
+      {!making && node.ref_id && (
+        <div>
+          <Button size="compact-sm" variant="subtle" aria-expanded={isOpen} onClick={toggle}>
+            {text.settings(held.data ? namesOf(held.data.document).title : node.ref_id)}
+          </Button>
+          {isOpen && (
+            <Stack gap="xs" mt="xs">
+              <Text size="xs" c="dimmed">
+                {text.hint}
+              </Text>
+              <Loaded query={held}>
+                {(found) => (
+                  <EditConnection key={node.ref_id} side={side} id={node.ref_id ?? ""} held={found} />
+                )}
+              </Loaded>
+            </Stack>
+          )}
+        </div>
+      )}
+    </Stack>
+  );
+}

@@ -1,0 +1,137 @@
+import { Alert, Anchor, Text, Title } from "@mantine/core";
+import { useQuery } from "@tanstack/react-query";
+import { useEffect, type ReactNode } from "react";
+import { otherDraftsQuery } from "../../api/drafts";
+import { versionsQuery, type LoadedWorkflow } from "../../api/workflows";
+import { useNow, useZone } from "../../app/clock";
+import { useCan } from "../../app/session";
+import { useSummarized } from "../../app/summaries";
+import { ago, clock } from "../../format/time";
+import { LinkAnchor } from "../../components/LinkAnchor";
+import { HealthBadge } from "../../status/HealthBadge";
+import { editorText } from "../../text/editor";
+import { text as base } from "../../text/en";
+import type { EditSession } from "./session";
+
+const text = editorText.fact;
+
+/** Shows the draft state, the live version and the workflow's status. None is inferred from another. */
+export function EditorHeader({
+  session,
+  held,
+  isDirty,
+  changes,
+  onChanges,
+  children,
+}: {
+  session: EditSession;
+  held: LoadedWorkflow | undefined;
+  /** Whether the last change has not reached the server yet. */
+  isDirty: boolean;
+  /** The number of unpublished changes. */
+  changes: number | undefined;
+  onChanges: () => void;
+  children: ReactNode;
+}) {
+  const { id } = session;
+  useEffect(() => {
+    document.title = `${editorText.title(id)} · ${base.product}`;
+  }, [id]);
+  return (
+    <header className="workbench-head">
+      <Title order={1} fz="lg" style={{ overflowWrap: "anywhere" }}>
+        {held ? (
+          <LinkAnchor to="/workflows/$id" params={{ id }} c="inherit" fz="inherit" fw={600} underline="hover">
+            {id}
+          </LinkAnchor>
+        ) : (
+          id
+        )}
+      </Title>
+      <div className="workbench-facts" data-testid="facts">
+        <DraftStatus session={session} isDirty={isDirty} />
+        <Text size="sm" span aria-hidden>
+          ·
+        </Text>
+        {held ? <LiveVersion held={held} /> : <Text size="sm">{text.never}</Text>}
+        {changes !== undefined && (
+          <Anchor component="button" type="button" size="sm" fw={600} onClick={onChanges}>
+            {text.changes(changes)}
+          </Anchor>
+        )}
+        <OtherDrafts id={id} />
+      </div>
+      <div className="workbench-actions">{children}</div>
+    </header>
+  );
+}
+
+/** Whether the draft is saved, as confirmed by the server (D3). */
+function DraftStatus({ session, isDirty }: { session: EditSession; isDirty: boolean }) {
+  const { atMs, failed } = session.kept();
+  const now = useNow();
+  const said = failed
+    ? text.failed
+    : isDirty
+      ? text.saving
+      : atMs === undefined
+        ? text.clean
+        : `${text.saved} ${ago(atMs, Math.max(now, atMs))}`;
+  return (
+    <Text size="sm" {...(failed ? { fw: 600, c: "red" } : {})} role="status" data-testid="draft">
+      {said}
+    </Text>
+  );
+}
+
+/** The live version, its start time and its status. */
+function LiveVersion({ held }: { held: LoadedWorkflow }) {
+  const { view } = held;
+  const [summarized] = useSummarized([view]);
+  const zone = useZone((state) => state.zone);
+  const status = view.active ? (summarized?.metrics?.status ?? view.status) : undefined;
+  const runs = status?.version;
+  const since = status?.since_ms;
+  return (
+    <>
+      <Text size="sm" data-testid="live">
+        {runs == null ? (
+          text.notLive(view.version)
+        ) : (
+          <>
+            {text.live(runs)} {since == null ? "–" : clock(since, zone)}
+          </>
+        )}
+      </Text>
+      <Text size="sm" span aria-hidden>
+        ·
+      </Text>
+      {summarized && <HealthBadge health={summarized.statusSummary.health} />}
+    </>
+  );
+}
+
+/** Other users with a draft. Their changes go live only when they publish (D4). */
+function OtherDrafts({ id }: { id: string }) {
+  const may = useCan()("listOthersDrafts");
+  const { data: others = [] } = useQuery({ ...otherDraftsQuery(id), enabled: may });
+  if (others.length === 0) return null;
+  return (
+    <Text size="sm" c="dimmed" data-testid="others">
+      {text.others(others.map((each) => each.user).join(", "))}
+    </Text>
+  );
+}
+
+/** Warns that a newer version was published after this draft was started. */
+export function NewerVersionNotice({ session, held }: { session: EditSession; held: LoadedWorkflow }) {
+  const { base: began } = session.kept();
+  const { data: versions } = useQuery(versionsQuery(held.view.id, held.view.version));
+  if (began.text === held.text) return null;
+  const author = versions?.data.find((each) => each.version === held.view.version)?.author ?? "";
+  return (
+    <Alert color="yellow" p="xs" radius={0} data-testid="newer">
+      {text.newer(held.view.version, author)}
+    </Alert>
+  );
+}

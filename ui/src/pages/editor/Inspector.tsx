@@ -1,0 +1,79 @@
+import { ActionIcon, CloseButton, Group, Tooltip } from "@mantine/core";
+import { useLocalStorage } from "@mantine/hooks";
+import { IconTrash } from "@tabler/icons-react";
+import { useRef, type KeyboardEvent, type PointerEvent, type ReactNode } from "react";
+import { editorText } from "../../text/editor";
+import { text as base } from "../../text/en";
+
+const text = editorText.node;
+
+/** The panel's minimum width, maximum width and keyboard resize step, in pixels. */
+const [NARROW, WIDE, STEP] = [320, 900, 40];
+
+/** A resizable panel for the selection, next to the canvas and never over it. */
+export function Inspector({
+  title,
+  onRemove,
+  onClose,
+  children,
+}: {
+  title: ReactNode;
+  onRemove: (() => void) | undefined;
+  onClose: () => void;
+  children: ReactNode;
+}) {
+  const [width, setWidth] = useLocalStorage({ key: "hermod-inspect", defaultValue: 440 });
+  const from = useRef<{ x: number; width: number }>(undefined);
+  const draw = (to: number) => setWidth(Math.round(Math.min(WIDE, Math.max(NARROW, to))));
+  const onKeyDown = (event: KeyboardEvent) => {
+    if (event.key === "ArrowLeft") draw(width + STEP);
+    else if (event.key === "ArrowRight") draw(width - STEP);
+    else return;
+    event.preventDefault();
+  };
+  const onEscape = (event: KeyboardEvent) => {
+    // An open dropdown inside the panel closes first.
+    const isTaken =
+      event.target instanceof Element && event.target.closest("[data-mantine-stop-propagation=true]");
+    if (event.key === "Escape" && !isTaken) onClose();
+  };
+  return (
+    <aside className="inspect" style={{ width }} aria-label={text.panel} onKeyDown={onEscape}>
+      <div
+        className="inspect-border"
+        role="separator"
+        aria-orientation="vertical"
+        aria-label={text.wider}
+        aria-valuemin={NARROW}
+        aria-valuemax={WIDE}
+        aria-valuenow={width}
+        tabIndex={0}
+        onKeyDown={onKeyDown}
+        onPointerDown={(event: PointerEvent) => {
+          event.currentTarget.setPointerCapture(event.pointerId);
+          from.current = { x: event.clientX, width };
+        }}
+        onPointerMove={(event) => {
+          if (from.current) draw(from.current.width + from.current.x - event.clientX);
+        }}
+        onPointerUp={() => {
+          from.current = undefined;
+        }}
+      />
+      <div className="inspect-content">
+        <Group gap={4} wrap="nowrap" mb="xs">
+          {title}
+          {onRemove && (
+            <Tooltip label={text.remove}>
+              <ActionIcon variant="subtle" color="red" aria-label={text.remove} onClick={onRemove}>
+                <IconTrash size={18} />
+              </ActionIcon>
+            </Tooltip>
+          )}
+          <CloseButton onClick={onClose} aria-label={base.action.close} />
+        </Group>
+        {children}
+      </div>
+    </aside>
+  );
+}

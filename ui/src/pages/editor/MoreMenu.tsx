@@ -1,0 +1,96 @@
+import { ActionIcon, Menu } from "@mantine/core";
+import { notifications } from "@mantine/notifications";
+import { IconDots } from "@tabler/icons-react";
+import { useMutation } from "@tanstack/react-query";
+import { useNavigate } from "@tanstack/react-router";
+import { useState } from "react";
+import { deleteDraft } from "../../api/drafts";
+import type { LoadedWorkflow } from "../../api/workflows";
+import { DANGER } from "../../components/Action";
+import { Confirm } from "../../components/Confirm";
+import { editorText } from "../../text/editor";
+import type { EditorSearch } from "./search";
+import { endSession, type EditSession } from "./session";
+
+const text = editorText.tool;
+
+/** The menu of less common actions. */
+export function MoreMenu({
+  session,
+  held,
+  mayEdit,
+  search,
+  onShow,
+  onDiscarded,
+}: {
+  session: EditSession;
+  held: LoadedWorkflow | undefined;
+  mayEdit: boolean;
+  search: EditorSearch;
+  onShow: (next: EditorSearch) => void;
+  onDiscarded: () => void;
+}) {
+  const { id } = session;
+  const navigate = useNavigate();
+  const [isAsked, setAsked] = useState(false);
+  const isText = search.view === "text";
+  const discard = useMutation({
+    mutationFn: async () => {
+      await deleteDraft(id);
+      endSession(session);
+    },
+    onSuccess: async () => {
+      notifications.show({ message: editorText.discard.done });
+      setAsked(false);
+      if (held) onDiscarded();
+      else await navigate({ to: "/workflows" });
+    },
+  });
+  return (
+    <>
+      <Menu position="bottom-end">
+        <Menu.Target>
+          <ActionIcon variant="default" size="lg" aria-label={text.more}>
+            <IconDots size={18} />
+          </ActionIcon>
+        </Menu.Target>
+        <Menu.Dropdown>
+          <Menu.Item onClick={() => onShow({ settings: true })}>{text.settings}</Menu.Item>
+          <Menu.Item onClick={() => onShow(isText ? {} : { view: "text" })}>
+            {isText ? text.picture : text.text}
+          </Menu.Item>
+          {held && (
+            <Menu.Item
+              onClick={() =>
+                void navigate({ to: "/workflows/$id", params: { id }, search: { tab: "versions" } })
+              }
+            >
+              {text.versions}
+            </Menu.Item>
+          )}
+          {mayEdit && (
+            <>
+              <Menu.Divider />
+              <Menu.Item color={DANGER} onClick={() => setAsked(true)}>
+                {editorText.discard.action}
+              </Menu.Item>
+            </>
+          )}
+        </Menu.Dropdown>
+      </Menu>
+      {isAsked && (
+        <Confirm
+          title={editorText.discard.title}
+          submit={editorText.discard.action}
+          danger
+          pending={discard.isPending}
+          error={discard.error}
+          onConfirm={() => discard.mutate()}
+          onClose={() => setAsked(false)}
+        >
+          {editorText.discard.text}
+        </Confirm>
+      )}
+    </>
+  );
+}

@@ -1,0 +1,33 @@
+import { useQuery } from "@tanstack/react-query";
+import { connectionQuery } from "../../api/connections";
+import type { LoadedWorkflow } from "../../api/workflows";
+import { graphOf } from "../../editor/graph";
+import { editorText } from "../../text/editor";
+import { Text } from "@mantine/core";
+import { entryPoint } from "../workflow/entry-point";
+import { SendTestMessage } from "../workflow/SourceEndpoints";
+import type { Sample } from "./sample";
+
+/** The endpoint of a push source. It accepts messages only once the workflow is live. */
+export function TestMessagePanel({
+  held,
+  source,
+  isNext,
+  sample,
+  onSent,
+}: {
+  held: LoadedWorkflow | undefined;
+  source: string;
+  isNext: boolean;
+  /** The preview sample. If the user entered it, it becomes the default test message. */
+  sample: Sample;
+  onSent: (body: string) => void;
+}) {
+  const { data } = useQuery(connectionQuery("sources", source));
+  const entry = data && entryPoint(data.document);
+  if (!entry) return null;
+  const isLive = held && graphOf(held.document).nodes.some((node) => node.ref_id === source);
+  if (!isLive) return <Text size="sm">{editorText.end.notLive}</Text>;
+  const first = sample.origin === "madeUp" ? {} : { first: sample.payload };
+  return <SendTestMessage workflow={held.view} entry={entry} isNext={isNext} {...first} onSent={onSent} />;
+}

@@ -1,0 +1,153 @@
+import { Button, Code, CopyButton, Group, PasswordInput, Stack, Text, TextInput } from "@mantine/core";
+import { useMutation, useQuery, useQueryClient } from "@tanstack/react-query";
+import { useState } from "react";
+import { renderSVG } from "uqr";
+import { beginTwoFactor, confirmTwoFactor, disableTwoFactor, twoFactorQuery } from "../../api/twoFactor";
+import { ErrorAlert } from "../../components/ErrorAlert";
+import { Loaded } from "../../components/Loaded";
+import { text } from "../../text/en";
+import { profileText } from "../../text/users";
+
+const words = profileText.factor;
+
+/** Sets up, confirms and disables TOTP two-factor authentication. */
+export function TwoFactor() {
+  const query = useQuery(twoFactorQuery);
+  const [spare, setSpare] = useState<readonly string[]>();
+  if (spare) return <Spare codes={spare} onDone={() => setSpare(undefined)} />;
+  return (
+    <Loaded query={query}>
+      {({ active, spare_codes }) =>
+        active ? <Ending left={spare_codes} /> : <Beginning onDone={setSpare} />
+      }
+    </Loaded>
+  );
+}
+
+function Beginning({ onDone }: { onDone: (codes: readonly string[]) => void }) {
+  const begin = useMutation({ mutationFn: beginTwoFactor });
+  if (!begin.data)
+    return (
+      <WithPassword submit={words.begin} change={begin} onSubmit={(password) => begin.mutate(password)} />
+    );
+  return <Confirming {...begin.data} onDone={onDone} />;
+}
+
+function Confirming({
+  secret,
+  uri,
+  onDone,
+}: {
+  secret: string;
+  uri: string;
+  onDone: (codes: readonly string[]) => void;
+}) {
+  const client = useQueryClient();
+  const [code, setCode] = useState("");
+  const confirm = useMutation({
+    mutationFn: () => confirmTwoFactor(code),
+    onSuccess: ({ spare_codes }) => {
+      onDone(spare_codes);
+      return client.invalidateQueries({ queryKey: twoFactorQuery.queryKey });
+    },
+  });
+  return (
+    <form
+      onSubmit={(event) => {
+        event.preventDefault();
+        confirm.mutate();
+      }}
+    >
+      <Stack gap="sm" maw={360}>
+        <Text size="sm">{words.scan}</Text>
+        <img
+          alt={words.picture}
+          width={200}
+          height={200}
+          src={`data:image/svg+xml,${encodeURIComponent(renderSVG(uri))}`}
+        />
+        <Text size="sm">
+          {words.type} <Code>{secret}</Code>
+        </Text>
+        <TextInput
+          label={words.code}
+          autoComplete="one-time-code"
+          required
+          value={code}
+          onChange={(event) => setCode(event.currentTarget.value)}
+        />
+        {confirm.error && <ErrorAlert error={confirm.error} />}
+        <Button type="submit" loading={confirm.isPending} style={{ alignSelf: "start" }}>
+          {words.confirm}
+        </Button>
+      </Stack>
+    </form>
+  );
+}
+
+function Spare({ codes, onDone }: { codes: readonly string[]; onDone: () => void }) {
+  return (
+    <Stack gap="sm">
+      <Text size="sm">{words.spare}</Text>
+      <Code block>{codes.join("\n")}</Code>
+      <Group gap="xs">
+        <CopyButton value={codes.join("\n")}>
+          {({ copied, copy }) => (
+            <Button variant="default" onClick={copy}>
+              {copied ? text.state.copied : text.state.copy}
+            </Button>
+          )}
+        </CopyButton>
+        <Button onClick={onDone}>{words.kept}</Button>
+      </Group>
+    </Stack>
+  );
+}
+
+function Ending({ left }: { left: number }) {
+  const client = useQueryClient();
+  const end = useMutation({
+    mutationFn: disableTwoFactor,
+    onSuccess: () => client.invalidateQueries({ queryKey: twoFactorQuery.queryKey }),
+  });
+  return (
+    <Stack gap="sm">
+      <Text size="sm">{words.active(left)}</Text>
+      <WithPassword submit={words.end} change={end} onSubmit={(password) => end.mutate(password)} />
+    </Stack>
+  );
+}
+
+function WithPassword({
+  submit,
+  change,
+  onSubmit,
+}: {
+  submit: string;
+  change: { readonly error: Error | null; readonly isPending: boolean };
+  onSubmit: (password: string) => void;
+}) {
+  const [password, setPassword] = useState("");
+  return (
+    <form
+      onSubmit={(event) => {
+        event.preventDefault();
+        onSubmit(password);
+      }}
+    >
+      <Stack gap="sm" maw={360}>
+        <PasswordInput
+          label={words.password}
+          autoComplete="current-password"
+          required
+          value={password}
+          onChange={(event) => setPassword(event.currentTarget.value)}
+        />
+        {change.error && <ErrorAlert error={change.error} />}
+        <Button type="submit" variant="default" loading={change.isPending} style={{ alignSelf: "start" }}>
+          {submit}
+        </Button>
+      </Stack>
+    </form>
+  );
+}

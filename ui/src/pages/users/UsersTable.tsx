@@ -1,0 +1,99 @@
+import { ActionIcon, Badge, Group, Menu, Text } from "@mantine/core";
+import { IconDeviceMobileOff, IconDots, IconKey, IconPencil, IconTrash } from "@tabler/icons-react";
+import type { User } from "../../api/users";
+import { useMe } from "../../app/session";
+import { StackTable, type Column } from "../../components/StackTable";
+import { Ago } from "../../components/Time";
+import { usersText } from "../../text/users";
+import type { Dialog } from "./search";
+
+type Open = (dialog: Dialog, who: string) => void;
+
+/** One page of users. */
+export function UsersTable({ people, onOpen }: { people: readonly User[]; onOpen: Open }) {
+  const { columns: words } = usersText;
+  const columns: Column<User>[] = [
+    { key: "who", label: words.who, cell: (person) => <Name person={person} /> },
+    { key: "role", label: words.role, plain: true, width: 150, cell: (person) => person.role },
+    { key: "email", label: words.email, plain: true, cell: (person) => person.email },
+    {
+      key: "changed",
+      label: words.changed,
+      width: 120,
+      cell: (person) => <Ago ms={person.changed_at} />,
+    },
+    {
+      key: "actions",
+      label: words.actions,
+      quiet: true,
+      end: true,
+      width: 60,
+      cell: (person) => <Actions who={person.username} onOpen={onOpen} />,
+    },
+  ];
+  return (
+    <StackTable
+      label={usersText.title}
+      rows={people}
+      columns={columns}
+      rowKey={(person) => person.username}
+    />
+  );
+}
+
+function Name({ person }: { person: User }) {
+  const me = useMe();
+  return (
+    <div style={{ overflowWrap: "anywhere" }}>
+      <Group gap={6}>
+        <Text size="sm" fw={600}>
+          {person.username}
+        </Text>
+        {person.username === me.username && (
+          <Badge variant="default" tt="none" size="sm">
+            {usersText.you}
+          </Badge>
+        )}
+        {person.disabled && (
+          <Badge variant="default" tt="none" size="sm" leftSection={<span aria-hidden>■</span>}>
+            {usersText.disabled}
+          </Badge>
+        )}
+      </Group>
+      {person.full_name && (
+        <Text size="sm" c="dimmed">
+          {person.full_name}
+        </Text>
+      )}
+    </div>
+  );
+}
+
+function Actions({ who, onOpen }: { who: string; onOpen: Open }) {
+  return (
+    <Menu position="bottom-end" width={240}>
+      <Menu.Target>
+        <ActionIcon variant="subtle" color="gray" size="lg" aria-label={usersText.actionsOf(who)}>
+          <IconDots size={18} aria-hidden />
+        </ActionIcon>
+      </Menu.Target>
+      <Menu.Dropdown>
+        <Menu.Item leftSection={<IconPencil size={16} aria-hidden />} onClick={() => onOpen("change", who)}>
+          {usersText.change}
+        </Menu.Item>
+        <Menu.Item leftSection={<IconKey size={16} aria-hidden />} onClick={() => onOpen("password", who)}>
+          {usersText.reset}
+        </Menu.Item>
+        <Menu.Item
+          leftSection={<IconDeviceMobileOff size={16} aria-hidden />}
+          onClick={() => onOpen("factor", who)}
+        >
+          {usersText.factor}
+        </Menu.Item>
+        <Menu.Item leftSection={<IconTrash size={16} aria-hidden />} onClick={() => onOpen("remove", who)}>
+          {usersText.remove}
+        </Menu.Item>
+      </Menu.Dropdown>
+    </Menu>
+  );
+}

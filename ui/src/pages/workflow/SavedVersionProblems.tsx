@@ -1,0 +1,13 @@
+import { useQuery } from "@tanstack/react-query";
+import { findingsQuery, type LoadedWorkflow } from "../../api/workflows";
+import { focusField } from "../../forms/focus";
+import { Problems } from "../../forms/Problems";
+import { workflowText } from "../../text/workflows";
+
+/** Validation results for the saved version. */
+export function SavedVersionProblems({ held: { view, etag } }: { held: LoadedWorkflow }) {
+  const { data } = useQuery(findingsQuery(view.id, etag));
+  return data ? (
+    <Problems title={workflowText.text.known} problems={data.problems} onGo={focusField} />
+  ) : null;
+}

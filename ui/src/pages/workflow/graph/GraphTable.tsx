@@ -1,0 +1,104 @@
+import { Anchor, Stack, Text, Title } from "@mantine/core";
+import type { StoreApi } from "zustand";
+import { appearanceOf, appearanceLabel } from "../../../canvas/appearance";
+import { useConnections } from "../../../canvas/useConnections";
+import type { GraphElement } from "../../../canvas/navigation";
+import { branchOf, type Graph, type GraphEdge, type GraphNode } from "../../../editor/graph";
+import { count, rate } from "../../../format/numbers";
+import { StackTable, type Column } from "../../../components/StackTable";
+import { HealthBadge } from "../../../status/HealthBadge";
+import { liveText } from "../../../text/live";
+import { workflowText } from "../../../text/workflows";
+import { useEdgeText, useNodeValue, ValuesProvider } from "./useValues";
+import type { Values } from "./values";
+
+const text = liveText.picture;
+const words = workflowText.graph;
+
+/** The graph and its metrics as a table, for screen readers and narrow screens. */
+export function GraphTable({
+  graph,
+  store,
+  onOpen,
+}: {
+  graph: Graph;
+  store: StoreApi<Values>;
+  onOpen: (picked: GraphElement) => void;
+}) {
+  const ends = useConnections(graph);
+  const nodes: Column<GraphNode>[] = [
+    {
+      key: "id",
+      label: words.id,
+      cell: (node) => (
+        <Anchor component="button" type="button" size="sm" onClick={() => onOpen({ node: node.id })}>
+          {node.id}
+        </Anchor>
+      ),
+    },
+    { key: "state", label: text.state, cell: (node) => <Standing id={node.id} /> },
+    {
+      key: "what",
+      label: words.what,
+      cell: (node) => appearanceLabel(appearanceOf(node, ends.get(node.id))),
+    },
+    { key: "figures", label: text.figures, cell: (node) => <NodeFigures id={node.id} /> },
+  ];
+  const edges: Column<GraphEdge>[] = [
+    {
+      key: "edge",
+      label: words.edge,
+      cell: (edge) => (
+        <Anchor
+          component="button"
+          type="button"
+          size="sm"
+          ta="start"
+          onClick={() => onOpen({ edge: edge.id })}
+        >
+          {edge.source_id} → {edge.target_id}
+        </Anchor>
+      ),
+    },
+    { key: "branch", label: words.branch, cell: (edge) => branchOf(edge) ?? "–" },
+    { key: "rate", label: text.rate, cell: (edge) => <EdgeFigures id={edge.id} /> },
+  ];
+  return (
+    <ValuesProvider value={store}>
+      <Stack gap="md">
+        <section aria-label={words.nodes}>
+          <Title order={3}>{words.nodes}</Title>
+          <StackTable label={words.nodes} rows={graph.nodes} columns={nodes} rowKey={(node) => node.id} />
+        </section>
+        <section aria-label={words.edges}>
+          <Title order={3}>{words.edges}</Title>
+          {graph.edges.length === 0 ? (
+            <Text c="dimmed">{words.noEdges}</Text>
+          ) : (
+            <StackTable label={words.edges} rows={graph.edges} columns={edges} rowKey={(edge) => edge.id} />
+          )}
+        </section>
+      </Stack>
+    </ValuesProvider>
+  );
+}
+
+function Standing({ id }: { id: string }) {
+  const value = useNodeValue(id);
+  return value ? <HealthBadge health={value.health} /> : "–";
+}
+
+function NodeFigures({ id }: { id: string }) {
+  const value = useNodeValue(id);
+  if (!value) return "–";
+  const { errors, waiting } = value;
+  const parts = [
+    waiting === undefined ? "" : text.waiting(count(waiting)),
+    errors === 0 ? "" : text.errors(count(errors)),
+  ];
+  return parts.filter(Boolean).join(", ") || "–";
+}
+
+function EdgeFigures({ id }: { id: string }) {
+  return useEdgeText(id, (value) => rate(value.rate)) ?? "–";
+}

@@ -1,0 +1,79 @@
+import { Group, Stack, Text } from "@mantine/core";
+import type { ReactNode } from "react";
+import { useNow } from "../../../app/clock";
+import { useLive } from "../../../app/live";
+import { sinkIdOf, type GraphNode } from "../../../editor/graph";
+import { grouped, rate } from "../../../format/numbers";
+import { span } from "../../../format/time";
+import { Facts } from "../../../components/Facts";
+import { LinkAnchor } from "../../../components/LinkAnchor";
+import { ServerMessage } from "../../../components/ServerMessage";
+import { Ago } from "../../../components/Time";
+import { HealthBadge } from "../../../status/HealthBadge";
+import { liveText } from "../../../text/live";
+import { useNodeValue } from "./useValues";
+
+const text = liveText.node;
+
+/** A step's description, errors and status. */
+export function NodePanel({ id, node }: { id: string; node: GraphNode }) {
+  const value = useNodeValue(node.id);
+  const metrics = useLive((live) => live.metricsByWorkflow[id]);
+  const now = useNow();
+  const status = metrics?.status;
+  const counted = status?.nodes?.find((each) => each.id === node.id);
+  const sinkId = sinkIdOf(node);
+  const sink = status?.sinks.find((each) => each.id === sinkId);
+  const trouble = node.type === "source" ? status?.source : sink;
+  const last = counted?.last_error;
+  const facts: (readonly [string, ReactNode])[] = [
+    [text.came, grouped(counted?.processed)],
+    [text.failed, grouped(counted?.errors)],
+  ];
+  if (last) {
+    facts.push([
+      text.latest,
+      <>
+        <ServerMessage>{last.message}</ServerMessage> (<Ago ms={last.at_ms} />)
+      </>,
+    ]);
+  }
+  if (trouble?.blocked != null) {
+    facts.push([text.reason, <ServerMessage key="reason">{trouble.blocked}</ServerMessage>]);
+    facts.push([text.since, <Ago key="since" ms={trouble.blocked_since_ms} />]);
+    facts.push([text.again, grouped(trouble.failures)]);
+  }
+  if (sink) {
+    facts.push([text.waiting, grouped(sink.backlog)]);
+    facts.push([text.oldest, sink.oldest_ms == null ? "–" : span(now - sink.oldest_ms)]);
+    facts.push([text.rate, rate(metrics?.outRates[sink.id])]);
+    facts.push([text.next, grouped(sink.next)]);
+  }
+  return (
+    <Stack gap="sm" data-testid="node-panel">
+      <Group gap="xs">
+        {value && <HealthBadge health={value.health} />}
+        <Text size="sm" c="dimmed">
+          {node.type}
+        </Text>
+      </Group>
+      <Facts facts={facts} />
+      <Text size="xs" c="dimmed">
+        {text.thisRun}
+      </Text>
+      <Group gap="sm">
+        {node.ref_id !== undefined && (node.type === "source" || node.type === "sink") && (
+          <LinkAnchor size="sm" to={`/${node.type}s/$id`} params={{ id: node.ref_id }}>
+            {text.settings}
+          </LinkAnchor>
+        )}
+        <LinkAnchor size="sm" to="/dead-letters" search={{ workflow: id, origin: sink?.id ?? node.id }}>
+          {text.letters}
+        </LinkAnchor>
+        <LinkAnchor size="sm" to="/logs" search={{ workflow: id }}>
+          {text.logs}
+        </LinkAnchor>
+      </Group>
+    </Stack>
+  );
+}

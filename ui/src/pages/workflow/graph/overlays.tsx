@@ -1,0 +1,55 @@
+import type { CanvasOverlays } from "../../../canvas/context";
+import { count, rate } from "../../../format/numbers";
+import { HEALTH_STYLES } from "../../../status/states";
+import { HEALTH_LABELS } from "../../../status/summary";
+import { liveText } from "../../../text/live";
+import classes from "./graph.module.css";
+import { useEdgeText, useNodeValue } from "./useValues";
+import type { EdgeValue } from "./values";
+
+const text = liveText.picture;
+
+/** A step's status symbol and error count. */
+function Badge({ id }: { id: string }) {
+  const value = useNodeValue(id);
+  if (!value) return null;
+  const { shape } = HEALTH_STYLES[value.health];
+  return (
+    <span className={classes["badge"]} data-standing={value.health} title={HEALTH_LABELS[value.health]}>
+      <span aria-hidden>{shape}</span>
+      {value.errors > 0 && <span title={text.errors(count(value.errors))}> {count(value.errors)}</span>}
+    </span>
+  );
+}
+
+/** A step's status as text. */
+function Figures({ id }: { id: string }) {
+  const value = useNodeValue(id);
+  if (!value) return "–";
+  const { health, errors, waiting } = value;
+  return [
+    HEALTH_LABELS[health],
+    waiting === undefined || waiting === 0 ? "" : text.waiting(count(waiting)),
+    errors === 0 ? "" : text.errors(count(errors)),
+  ]
+    .filter(Boolean)
+    .join(", ");
+}
+
+/** An edge's throughput and the backlog at its target. */
+function taking({ rate: perSecond, waiting = 0 }: EdgeValue): string {
+  return waiting > 0 ? `${rate(perSecond)}, ${text.waiting(count(waiting))}` : rate(perSecond);
+}
+
+function Wire({ id }: { id: string }) {
+  const said = useEdgeText(id, taking);
+  if (said === undefined) return null;
+  return (
+    <span className={classes["wire"]} data-testid={`edge-${id}`}>
+      {said}
+    </span>
+  );
+}
+
+/** The live view's canvas overlays. */
+export const LIVE_OVERLAYS: CanvasOverlays = { Badge, Figures, Wire };

@@ -1,0 +1,98 @@
+import { describe, expect, test } from "vitest";
+import { updateMetrics } from "../../../app/liveMetrics";
+import type { Graph } from "../../../editor/graph";
+import type { Status } from "../../../status/states";
+import { reuseValues, NO_VALUES, shapeOf, valuesOf, type Values } from "./values";
+
+const AT = 1_800_000_000_000;
+
+const graph: Graph = {
+  nodes: [
+    { id: "in", type: "source", ref_id: "hook" },
+    { id: "map", type: "mapping" },
+    { id: "file", type: "sink", ref_id: "orders-file" },
+    { id: "http", type: "sink", ref_id: "orders-http" },
+  ],
+  edges: [
+    { id: "in-map", source_id: "in", target_id: "map" },
+    { id: "map-file", source_id: "map", target_id: "file" },
+    { id: "in-http", source_id: "in", target_id: "http" },
+  ],
+};
+
+const sink = (id: string, more: Partial<Status["sinks"][number]> = {}) => ({
+  id,
+  type: "file",
+  backlog: 0,
+  next: 10,
+  lagging: false,
+  ...more,
+});
+
+const status = (more: Partial<Status> = {}): Status => ({
+  workflow: "orders",
+  state: "running",
+  sinks: [sink("orders-file"), sink("orders-http")],
+  at_ms: AT,
+  ...more,
+});
+
+function shown(now: Status, before?: Status): Values {
+  const seen = updateMetrics(before && updateMetrics(undefined, before), now);
+  return valuesOf(shapeOf(graph), { active: true, status: now, metrics: seen, nowMs: now.at_ms });
+}
+
+const standings = (values: Values) => [...values.nodes.values()].map((node) => node.health);
+const away = { blocked: "connection refused", blocked_since_ms: AT - 60_000 };
+
+describe("who is to blame, and who only waits (D10)", () => {
+  test("a sink that refuses is named; the others go on", () => {
+    const values = shown(
+      status({ sinks: [sink("orders-file", { ...away, backlog: 12 }), sink("orders-http")] }),
+    );
+    expect(standings(values)).toEqual(["running", "running", "stalled", "running"]);
+    expect(values.edges.get("map-file")?.waiting).toBe(12);
+  });
+
+  test("behind a source that gives nothing all are blocked, but for what is still on the way", () => {
+    const source = { id: "hook", type: "webhook", ...away };
+    const still = [sink("orders-file"), sink("orders-http", { backlog: 3 })];
+    expect(standings(shown(status({ source, sinks: still })))).toEqual([
+      "stalled",
+      "blocked",
+      "blocked",
+      "running",
+    ]);
+  });
+
+  test("a node on which everything fails is failed, and what is behind it is blocked", () => {
+    const counts = (errors: number, passed: number) => ({
+      nodes: [{ id: "map", processed: errors, errors }],
+      edges: [
+        { id: "in-map", passed },
+        { id: "map-file", passed: 0 },
+        { id: "in-http", passed },
+      ],
+    });
+    const values = shown(status({ at_ms: AT + 1000, ...counts(9, 9) }), status(counts(2, 2)));
+    expect(standings(values)).toEqual(["running", "failed", "blocked", "running"]);
+    expect(values.nodes.get("map")?.errors).toBe(9);
+    expect(values.edges.get("in-map")?.rate).toBe(7);
+  });
+
+  test("of a workflow that has failed only the culprit has failed", () => {
+    const ended = status({ state: "failed", sinks: [sink("orders-file", away), sink("orders-http")] });
+    expect(standings(shown(ended))).toEqual(["stopped", "stopped", "failed", "stopped"]);
+  });
+});
+
+test("values that say the same stay the same, so that nothing is drawn anew", () => {
+  const first = reuseValues(NO_VALUES, shown(status()));
+  expect(reuseValues(first, shown(status({ at_ms: AT + 500 })))).toEqual(first);
+  const next = reuseValues(
+    first,
+    shown(status({ sinks: [sink("orders-file", { backlog: 1 }), sink("orders-http")] })),
+  );
+  expect(next.nodes.get("http")).toBe(first.nodes.get("http"));
+  expect(next.nodes.get("file")).not.toBe(first.nodes.get("file"));
+});

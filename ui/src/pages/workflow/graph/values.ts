@@ -1,0 +1,154 @@
+import type { LiveMetrics } from "../../../app/liveMetrics";
+import { sinkIdOf, type Graph, type GraphEdge, type GraphNode } from "../../../editor/graph";
+import { healthOf, failureHealth, type HealthInput, type Health } from "../../../status/states";
+
+/** A step's live values. */
+export interface NodeValue {
+  readonly health: Health;
+  /** Errors since the run started. */
+  readonly errors: number;
+  /** The backlog. Only sinks have one. */
+  readonly waiting: number | undefined;
+}
+
+/** An edge's live values. */
+export interface EdgeValue {
+  /** Messages per second. */
+  readonly rate: number | undefined;
+  /** The target's backlog, if this is its only incoming edge. */
+  readonly waiting: number | undefined;
+}
+
+export interface Values {
+  readonly nodes: ReadonlyMap<string, NodeValue>;
+  readonly edges: ReadonlyMap<string, EdgeValue>;
+}
+
+export const NO_VALUES: Values = { nodes: new Map(), edges: new Map() };
+
+/** A graph with its edges indexed by source and target. */
+export interface IndexedGraph {
+  readonly graph: Graph;
+  readonly leaving: ReadonlyMap<string, readonly GraphEdge[]>;
+  readonly entering: ReadonlyMap<string, readonly GraphEdge[]>;
+}
+
+export function shapeOf(graph: Graph): IndexedGraph {
+  const leaving = new Map<string, GraphEdge[]>();
+  const entering = new Map<string, GraphEdge[]>();
+  const add = (to: Map<string, GraphEdge[]>, node: string, edge: GraphEdge) => {
+    const known = to.get(node);
+    if (known) known.push(edge);
+    else to.set(node, [edge]);
+  };
+  for (const edge of graph.edges) {
+    add(leaving, edge.source_id, edge);
+    add(entering, edge.target_id, edge);
+  }
+  return { graph, leaving, entering };
+}
+
+/** A workflow's reported status and the rates derived from it. */
+export interface LiveInput extends HealthInput {
+  readonly metrics: LiveMetrics | undefined;
+}
+
+/** Computes the live values of each step and edge. */
+export function valuesOf({ graph, leaving, entering }: IndexedGraph, heard: LiveInput): Values {
+  const { status, metrics, nowMs } = heard;
+  const whole = healthOf(heard);
+  const sinks = new Map(status?.sinks.map((sink) => [sink.id, sink]));
+  const sinkOf = (node: GraphNode) => sinks.get(sinkIdOf(node) ?? "");
+  const passes = (id: string) =>
+    (leaving.get(id) ?? []).some((edge) => (metrics?.edgeRates[edge.id] ?? 0) > 0);
+
+  const troubles = new Map<string, Health>();
+  for (const node of graph.nodes) {
+    const trouble = node.type === "source" ? status?.source : sinkOf(node);
+    if (trouble?.blocked != null) {
+      const kind = status?.state === "failed" ? "failed" : failureHealth(trouble.blocked_since_ms, nowMs);
+      troubles.set(node.id, kind);
+      // If every incoming message fails, nothing flows downstream.
+    } else if (node.type !== "sink" && (metrics?.errorRates[node.id] ?? 0) > 0 && !passes(node.id)) {
+      troubles.set(node.id, "failed");
+    }
+  }
+
+  const reached = reachable({ graph, leaving, entering }, troubles);
+  const counted = new Map(status?.nodes?.map((node) => [node.id, node]));
+  const nodes = new Map<string, NodeValue>();
+  for (const node of graph.nodes) {
+    const { id } = node;
+    const waiting = sinkOf(node)?.backlog;
+    nodes.set(id, {
+      health: troubles.get(id) ?? calm(whole, reached.has(id) || (waiting ?? 0) > 0),
+      errors: counted.get(id)?.errors ?? 0,
+      waiting,
+    });
+  }
+  const edges = new Map<string, EdgeValue>();
+  for (const edge of graph.edges) {
+    const isOnly = entering.get(edge.target_id)?.length === 1;
+    edges.set(edge.id, {
+      rate: metrics?.edgeRates[edge.id],
+      waiting: isOnly ? nodes.get(edge.target_id)?.waiting : undefined,
+    });
+  }
+  return { nodes, edges };
+}
+
+/** The status of a step that has no error of its own. */
+function calm(whole: Health, isReached: boolean): Health {
+  switch (whole) {
+    case "failed":
+      return "stopped";
+    case "stalled":
+    case "retrying":
+    case "blocked":
+      return isReached ? "running" : "blocked";
+    default:
+      return isReached ? whole : "blocked";
+  }
+}
+
+/** The steps that are still reachable when failing steps emit nothing. */
+function reachable(
+  { graph, leaving }: IndexedGraph,
+  troubles: ReadonlyMap<string, Health>,
+): ReadonlySet<string> {
+  const open = graph.nodes.filter((node) => node.type === "source").map((node) => node.id);
+  const found = new Set(open);
+  for (let at = open.pop(); at !== undefined; at = open.pop()) {
+    if (troubles.has(at)) continue;
+    for (const { target_id: to } of leaving.get(at) ?? []) {
+      if (found.has(to)) continue;
+      found.add(to);
+      open.push(to);
+    }
+  }
+  return found;
+}
+
+function kept<T extends object>(
+  before: ReadonlyMap<string, T>,
+  now: ReadonlyMap<string, T>,
+): ReadonlyMap<string, T> {
+  let isSame = before.size === now.size;
+  const all = new Map<string, T>();
+  for (const [id, value] of now) {
+    const known = before.get(id);
+    const stays = known !== undefined && sameMembers(known, value);
+    isSame &&= stays;
+    all.set(id, stays ? known : value);
+  }
+  return isSame ? before : all;
+}
+
+function sameMembers<T extends object>(one: T, other: T): boolean {
+  return Object.entries(other).every(([name, value]) => Reflect.get(one, name) === value);
+}
+
+/** Reuses unchanged values, so that only changed elements re-render. */
+export function reuseValues(before: Values, now: Values): Values {
+  return { nodes: kept(before.nodes, now.nodes), edges: kept(before.edges, now.edges) };
+}

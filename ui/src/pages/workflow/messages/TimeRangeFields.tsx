@@ -1,0 +1,79 @@
+import { TextInput } from "@mantine/core";
+import { useState } from "react";
+import { useZone } from "../../../app/clock";
+import { parseTime } from "../../../format/parseTime";
+import { absolute } from "../../../format/time";
+import { timeText as text } from "../../../text/units";
+import type { WorkflowSearch } from "../search";
+
+/** Half-width of the time range around a selected instant. */
+const AROUND_MS = 30_000;
+
+/** An ingest time range, in Unix milliseconds. */
+export interface TimeRange {
+  readonly since: number | undefined;
+  readonly until: number | undefined;
+}
+
+/** The time range from the URL: explicit bounds, or the minute around a selected instant. */
+export const timeRangeOf = ({ at, since, until }: WorkflowSearch): TimeRange =>
+  at === undefined ? { since, until } : { since: at - AROUND_MS, until: at + AROUND_MS };
+
+/** Inputs for the start and end of the range. */
+export function TimeRangeFields({
+  times,
+  onChange,
+}: {
+  times: TimeRange;
+  onChange: (times: TimeRange) => void;
+}) {
+  const zone = useZone((state) => state.zone);
+  return (["since", "until"] as const).map((end) => (
+    <TimeField
+      key={`${end} ${zone}`}
+      label={end === "since" ? text.from : text.until}
+      ms={times[end]}
+      onChange={(ms) => onChange({ ...times, [end]: ms })}
+    />
+  ));
+}
+
+/** Applies on blur or Enter, so that partial dates are not queried. */
+function TimeField({
+  label,
+  ms,
+  onChange,
+}: {
+  label: string;
+  ms: number | undefined;
+  onChange: (ms: number | undefined) => void;
+}) {
+  const zone = useZone((state) => state.zone);
+  const [typed, setTyped] = useState<string>();
+  const [isWrong, setWrong] = useState(false);
+  const take = () => {
+    if (typed === undefined) return;
+    const given = parseTime(typed, zone);
+    const isTime = given !== undefined || typed.trim() === "";
+    setWrong(!isTime);
+    if (!isTime) return;
+    setTyped(undefined);
+    onChange(given);
+  };
+  return (
+    <TextInput
+      label={label}
+      title={text.hint}
+      placeholder={text.shape}
+      w={{ base: "100%", xs: 240 }}
+      autoComplete="off"
+      value={typed ?? (ms === undefined ? "" : absolute(ms, zone))}
+      error={isWrong && text.wrong}
+      onChange={(event) => setTyped(event.currentTarget.value)}
+      onBlur={take}
+      onKeyDown={(event) => {
+        if (event.key === "Enter") take();
+      }}
+    />
+  );
+}

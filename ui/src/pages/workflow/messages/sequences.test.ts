@@ -1,0 +1,37 @@
+import { expect, test } from "vitest";
+import type { RetainedMessage } from "../../../api/messages";
+import type { Status } from "../../../status/states";
+import { listed, waitsFor } from "./sequences";
+
+const message = (seq: number, more: Partial<RetainedMessage> = {}): RetainedMessage => ({
+  node: "n1",
+  epoch: 7,
+  seq,
+  message: { id: `m${seq}`, operation: "event", payload: "{}" },
+  ...more,
+});
+const sink = (id: string, next: number) => ({ id, type: "file", next, backlog: 0, lagging: false });
+const status: Status = {
+  workflow: "w",
+  state: "running",
+  node: "n1",
+  epoch: 7,
+  at_ms: 1,
+  sinks: [sink("a", 5), sink("b", 3)],
+};
+
+test("a message waits for the sinks whose cursor has not passed it", () => {
+  expect(waitsFor(message(2), status)).toEqual([]);
+  expect(waitsFor(message(3), status)).toEqual(["b"]);
+  expect(waitsFor(message(5), status)).toEqual(["a", "b"]);
+});
+
+test("numbers of another run say nothing of the sinks of this one", () => {
+  expect(waitsFor(message(2, { epoch: 6 }), status)).toBeUndefined();
+  expect(waitsFor(message(2, { node: "n2" }), status)).toBeUndefined();
+});
+
+test("what is sent again is of the node that runs the workflow", () => {
+  expect(listed([message(9), message(4), message(70, { node: "n2" })], "n1")).toEqual({ from: 4, until: 10 });
+  expect(listed([message(9)], "n3")).toBeUndefined();
+});

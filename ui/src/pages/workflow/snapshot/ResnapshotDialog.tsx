@@ -1,0 +1,51 @@
+import { NativeSelect, Text } from "@mantine/core";
+import { notifications } from "@mantine/notifications";
+import { useMutation } from "@tanstack/react-query";
+import { useState } from "react";
+import { resnapshot } from "../../../api/workflows";
+import { Confirm } from "../../../components/Confirm";
+import { databaseText } from "../../../text/databases";
+
+const text = databaseText.copying;
+
+/** Confirms a re-snapshot and selects its tables. */
+export function ResnapshotDialog({
+  id,
+  tables,
+  onClose,
+}: {
+  id: string;
+  /** The source's configured tables. Whole-schema entries cannot be selected individually. */
+  tables: readonly string[];
+  onClose: () => void;
+}) {
+  const [table, setTable] = useState("");
+  const copy = useMutation({
+    mutationFn: () => resnapshot(id, table === "" ? [] : [table]),
+    onSuccess: () => {
+      notifications.show({ message: text.done });
+      onClose();
+    },
+  });
+  return (
+    <Confirm
+      title={text.ask(id)}
+      submit={text.go}
+      pending={copy.isPending}
+      error={copy.error}
+      onConfirm={() => copy.mutate()}
+      onClose={onClose}
+    >
+      <Text size="sm">{text.effect}</Text>
+      <NativeSelect
+        label={text.which}
+        value={table}
+        onChange={(event) => setTable(event.currentTarget.value)}
+        data={[
+          { value: "", label: text.every },
+          ...tables.filter((name) => !name.endsWith(".*")).map((name) => ({ value: name, label: name })),
+        ]}
+      />
+    </Confirm>
+  );
+}

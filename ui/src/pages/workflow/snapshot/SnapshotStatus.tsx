@@ -1,0 +1,90 @@
+import { Alert, Group, Paper, Progress, Stack, Text, Title } from "@mantine/core";
+import { useQuery } from "@tanstack/react-query";
+import { lazy, Suspense, useState } from "react";
+import { connectionQuery, connectorQuery } from "../../../api/connections";
+import type { Workflow } from "../../../api/workflows";
+import { useLive } from "../../../app/live";
+import type { Graph } from "../../../editor/graph";
+import type { Schema } from "../../../forms/schema";
+import { member, scalar } from "../../../format/exact";
+import { grouped } from "../../../format/numbers";
+import { span } from "../../../format/time";
+import { ActionButton } from "../../../components/Action";
+import { ServerMessage } from "../../../components/ServerMessage";
+import { databaseText } from "../../../text/databases";
+import { reportOf, type Progress as Far } from "./report";
+
+const CopyAgain = lazy(() =>
+  import("./ResnapshotDialog").then((module) => ({ default: module.ResnapshotDialog })),
+);
+
+const text = databaseText.copying;
+
+/** A CDC source's status, snapshot progress and re-snapshot action. */
+export function SnapshotStatus({ workflow, graph }: { workflow: Workflow; graph: Graph }) {
+  const source = graph.nodes.find((node) => node.type === "source")?.ref_id ?? "";
+  const held = useQuery({ ...connectionQuery("sources", source), enabled: source !== "" });
+  const metrics = useLive((live) => live.metricsByWorkflow[workflow.id]);
+  const [isAsked, setAsked] = useState(false);
+  const type = held.data && scalar(member(held.data.document, "type"));
+  const { data: connector } = useQuery({ ...connectorQuery("source", type ?? ""), enabled: Boolean(type) });
+  const copies = (connector?.schema as Schema | undefined)?.properties?.["snapshot"] !== undefined;
+  const status = metrics?.status ?? workflow.status;
+  if (!copies || !workflow.active || status?.state !== "running") return null;
+  // Use the node's clock, which also recorded the snapshot's start.
+  const report = reportOf(status.source?.report, status.at_ms);
+  const tables = member(member(held.data?.document, "config"), "tables");
+  return (
+    <Paper withBorder p="sm" component="section" aria-label={databaseText.source.title} data-testid="copying">
+      <Group justify="space-between" align="flex-start" gap="xs">
+        <Stack gap={4} style={{ flex: "1 1 260px", minWidth: 0 }}>
+          <Title order={2}>{databaseText.source.title}</Title>
+          {report && (
+            <Text size="sm">
+              {[report.phase, ...report.figures.map(([name, value]) => `${name}: ${value}`)]
+                .filter(Boolean)
+                .join(" · ")}
+            </Text>
+          )}
+        </Stack>
+        <ActionButton operation="takeSnapshot" variant="default" size="xs" onClick={() => setAsked(true)}>
+          {text.again}
+        </ActionButton>
+      </Group>
+      {report?.progress && <Bar progress={report.progress} />}
+      {report?.warning !== undefined && (
+        <Alert color="yellow" mt="xs">
+          <ServerMessage>{report.warning}</ServerMessage>
+        </Alert>
+      )}
+      <Suspense>
+        {isAsked && (
+          <CopyAgain
+            id={workflow.id}
+            tables={Array.isArray(tables) ? tables.map(scalar) : []}
+            onClose={() => setAsked(false)}
+          />
+        )}
+      </Suspense>
+    </Paper>
+  );
+}
+
+function Bar({ progress }: { progress: Far }) {
+  const { rowsDone, rows, tablesDone, tables, share, leftMs } = progress;
+  const percent = share === undefined ? undefined : Math.floor(share * 100);
+  const said = [
+    percent === undefined ? "" : `${percent} %`,
+    text.rows(grouped(rowsDone), grouped(rows)),
+    text.tables(tablesDone, tables),
+    leftMs === undefined ? "" : text.left(span(leftMs)),
+  ];
+  return (
+    <Stack gap={4} mt="xs">
+      <Progress value={percent ?? 100} animated={percent === undefined} aria-label={text.bar} />
+      <Text size="sm" c="dimmed">
+        {said.filter(Boolean).join(" · ")}
+      </Text>
+    </Stack>
+  );
+}

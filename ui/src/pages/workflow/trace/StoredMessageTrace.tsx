@@ -1,0 +1,73 @@
+import { Text } from "@mantine/core";
+import { useQuery } from "@tanstack/react-query";
+import { letterQuery, lettersQuery, type DeadLetter } from "../../../api/deadLetters";
+import type { Graph } from "../../../editor/graph";
+import { Empty } from "../../../components/Empty";
+import { Loaded } from "../../../components/Loaded";
+import { traceText } from "../../../text/trace";
+import { unresponsiveNodes } from "../../dead-letters/letters";
+import { MessageTrace } from "./MessageTrace";
+import { isUnchangedAt, type Path } from "./path";
+import { viewOf } from "./sample";
+import type { TracedMessage } from "./useMessageTrace";
+
+const text = traceText.found;
+
+interface Props {
+  readonly id: string;
+  readonly graph: Graph;
+  readonly onPath: (path: Path | undefined) => void;
+}
+
+/** The trace of a dead letter's message. */
+export function DeadLetterTrace({ id, graph, node, seq, onPath }: Props & { node: string; seq: number }) {
+  const query = useQuery(letterQuery(id, node, seq));
+  return (
+    <Loaded query={query}>
+      {(found) => {
+        const followed = followedOf(found, graph);
+        return followed ? (
+          <MessageTrace id={id} followed={followed} onPath={onPath} />
+        ) : (
+          <Text size="sm">{traceText.nothing}</Text>
+        );
+      }}
+    </Loaded>
+  );
+}
+
+/**
+ * A message rejected by a sink is stored as the sink received it. That equals the original only if no
+ * upstream step modifies it.
+ */
+function followedOf(letter: DeadLetter, graph: Graph): TracedMessage | undefined {
+  const message = viewOf(letter);
+  if (!message) return undefined;
+  const { at, id } = letter.origin;
+  const sink = graph.nodes.find((node) => node.type === "sink" && node.ref_id === id);
+  const isAsItCame = at === "node" || (sink !== undefined && isUnchangedAt(graph, sink.id));
+  return { message, entered: isAsItCame ? message : undefined };
+}
+
+/** The trace of a message known only by ID, looked up among stored messages. */
+export function TraceById({ id, graph, message, onPath }: Props & { message: string }) {
+  const query = useQuery(lettersQuery(id, { message, closed: true }, { limit: 100 }));
+  return (
+    <Loaded query={query}>
+      {(page) => {
+        const latest = page.data.toSorted((a, b) => b.at_ms - a.at_ms)[0];
+        if (latest) {
+          return (
+            <DeadLetterTrace id={id} graph={graph} node={latest.node} seq={latest.seq} onPath={onPath} />
+          );
+        }
+        const away = unresponsiveNodes(page);
+        return (
+          <Empty title={text.none}>
+            {text.noneHint} {away.length > 0 && text.silent(away.join(", "))}
+          </Empty>
+        );
+      }}
+    </Loaded>
+  );
+}

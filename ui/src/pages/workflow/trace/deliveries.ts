@@ -1,0 +1,89 @@
+import type { Schemas } from "../../../api/client";
+import type { DeadLetter } from "../../../api/deadLetters";
+import { downstreamOf, type Graph } from "../../../editor/graph";
+import type { Status } from "../../../status/states";
+
+/** The step at which a message left every path to a sink. */
+export interface Divergence {
+  readonly node: string;
+  /** The branch that it took instead. */
+  readonly branch: string | undefined;
+  /** Whether that branch is connected. */
+  readonly goesOn: boolean;
+}
+
+/** A message's status at one sink. It is never inferred from another sink or a later step (D1). */
+export type Delivery = { readonly sink: string } & (
+  | { readonly kind: "delivered" }
+  | { readonly kind: "filtered"; readonly by: Divergence | undefined }
+  | { readonly kind: "dead"; readonly letter: DeadLetter }
+  | { readonly kind: "waits"; readonly before: number }
+  | { readonly kind: "unknown" }
+);
+
+/** The evidence used to determine delivery status. */
+export interface DeliveryEvidence {
+  readonly status: Status | undefined;
+  /** The sequence number in the current run's log, if known. */
+  readonly seq: number | undefined;
+  /** The message's trace, if known. */
+  readonly trace: Schemas["Trace"] | undefined;
+  readonly graph: Graph;
+  /** The message's dead letters; `undefined` unless every node responded. */
+  readonly letters: readonly DeadLetter[] | undefined;
+}
+
+/** Finds the step at which a message left every path to a sink. */
+function parting(graph: Graph, trace: Schemas["Trace"], sink: string): Divergence | undefined {
+  const ends = graph.nodes.filter((node) => node.type === "sink" && node.ref_id === sink);
+  const last = trace.steps.findLast(({ node }) => {
+    const next = downstreamOf(graph, node);
+    return ends.some(({ id }) => next.has(id));
+  });
+  return (
+    last && {
+      node: last.node,
+      branch: last.outputs.find((output) => output.branch)?.branch ?? undefined,
+      goesOn: last.outputs.some((output) => output.edge != null),
+    }
+  );
+}
+
+/** Determines a message's status at each sink. */
+export function deliveries({ status, seq, trace, graph, letters }: DeliveryEvidence): Delivery[] {
+  return (status?.sinks ?? []).map(({ id: sink, next }): Delivery => {
+    const letter = letters?.find((each) => each.sinks.includes(sink));
+    if (letter) return { sink, kind: "dead", letter };
+    const isMeant = trace?.sinks.includes(sink);
+    const hasFailed = trace?.steps.some((step) => step.outcome === "failed") === true;
+    // A failing step creates a dead letter. Until that exists, the outcome is unknown.
+    if (trace && !isMeant && !trace.more && !hasFailed)
+      return { sink, kind: "filtered", by: parting(graph, trace, sink) };
+    if (seq === undefined) return { sink, kind: "unknown" };
+    if (next <= seq) return { sink, kind: "waits", before: seq - next };
+    // A cursor also advances past dead letters, so all of them must be known (I3).
+    return letters && isMeant ? { sink, kind: "delivered" } : { sink, kind: "unknown" };
+  });
+}
+
+/** A message's overall outcome across its target sinks. */
+export interface OverallOutcome {
+  readonly kind: Delivery["kind"];
+  readonly delivered: number;
+  readonly meant: number;
+  /** The steps that filtered it out. */
+  readonly by: readonly string[];
+}
+
+/** Outcome precedence: failed and pending outcomes come before completed ones. */
+const WORST = ["dead", "waits", "unknown", "delivered"] as const;
+
+/** Summarizes the deliveries; `undefined` if no sink is known. */
+export function overallOutcome(all: readonly Delivery[]): OverallOutcome | undefined {
+  if (all.length === 0) return undefined;
+  const meant = all.filter((each) => each.kind !== "filtered");
+  const kind = WORST.find((each) => meant.some((delivery) => delivery.kind === each)) ?? "filtered";
+  const delivered = meant.filter((each) => each.kind === "delivered").length;
+  const by = all.flatMap((each) => (each.kind === "filtered" && each.by ? [each.by.node] : []));
+  return { kind, delivered, meant: meant.length, by: [...new Set(by)] };
+}

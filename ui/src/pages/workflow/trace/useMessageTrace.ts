@@ -1,0 +1,59 @@
+import { useQuery } from "@tanstack/react-query";
+import { useMemo } from "react";
+import type { Schemas } from "../../../api/client";
+import { lettersQuery } from "../../../api/deadLetters";
+import { traceQuery } from "../../../api/trace";
+import { versionQuery } from "../../../api/workflows";
+import { useLive } from "../../../app/live";
+import { useCan } from "../../../app/session";
+import { graphOf } from "../../../editor/graph";
+import { isObject, parseExact } from "../../../format/exact";
+import { deliveries } from "./deliveries";
+import { sampleOf } from "./sample";
+
+type MessageView = Schemas["MessageView"];
+
+/** A traced message and where it was observed. */
+export interface TracedMessage {
+  readonly message: MessageView;
+  /** The message as it entered the graph; `undefined` if that is not stored. */
+  readonly entered: MessageView | undefined;
+  /** Its sequence number, and the run that the number belongs to. */
+  readonly place?: { readonly seq: number | undefined; readonly epoch: number | undefined };
+}
+
+/** Traces a message through the live version to each sink. */
+export function useMessageTrace(id: string, { message, entered, place }: TracedMessage) {
+  const may = useCan()("traceMessage");
+  const status = useLive((live) => live.metricsByWorkflow[id]?.status);
+  const version = status?.version ?? undefined;
+  const { data: document } = useQuery({
+    ...versionQuery(id, version ?? 0),
+    enabled: version !== undefined && may,
+  });
+  const graph = useMemo(() => {
+    const running = document === undefined ? undefined : parseExact(document);
+    return graphOf(isObject(running) ? running : {});
+  }, [document]);
+  const isWhole = entered !== undefined && entered.truncated == null;
+  const trace = useQuery({
+    ...traceQuery(id, version ?? 0, document ?? "", sampleOf(entered ?? message)),
+    enabled: document !== undefined && isWhole,
+  });
+  const letters = useQuery({
+    ...lettersQuery(id, { message: message.id, closed: true }, { limit: 100 }),
+    // An unreachable sink may still reject it later.
+    refetchInterval: 5_000,
+  });
+  const isKnown = letters.data?.nodes.every((node) => node.answered) === true;
+  // Sequence numbers from another run may refer to another node's log.
+  const seq = place && place.epoch === status?.epoch ? place.seq : undefined;
+  const known = deliveries({
+    status,
+    seq,
+    trace: trace.data,
+    graph,
+    letters: isKnown ? letters.data?.data : undefined,
+  });
+  return { version, isWhole, trace, seq, known };
+}

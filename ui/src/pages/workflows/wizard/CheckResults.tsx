@@ -1,0 +1,62 @@
+import { Alert, Stack, Text } from "@mantine/core";
+import { useEffect, useRef } from "react";
+import type { Probe } from "../../../api/connections";
+import { Findings } from "../../../components/Findings";
+import { ServerMessage } from "../../../components/ServerMessage";
+import { workflowText } from "../../../text/workflows";
+
+const text = workflowText.template;
+
+/** Informational findings do not block the start. */
+const told = (probe: Probe) => (probe.findings ?? []).filter((finding) => finding.weight !== "note");
+
+/** Whether the user must review a test result before starting. */
+export const needsReview = (probe: Probe) => !probe.ok || told(probe).length > 0;
+
+/** The errors and warnings from testing the source and sink. */
+export function CheckResults({
+  source,
+  sink,
+  isNext = false,
+}: {
+  source: Probe;
+  sink?: Probe;
+  /** Takes focus, because the user requested it and it may be below the fold. */
+  isNext?: boolean;
+}) {
+  const works = source.ok && sink?.ok !== false;
+  const ends = [[text.needs.source, source] as const, ...(sink ? [[text.needs.sink, sink] as const] : [])];
+  const place = useRef<HTMLDivElement>(null);
+  useEffect(() => {
+    if (isNext) place.current?.focus();
+  }, [isNext]);
+  return (
+    <Alert
+      ref={place}
+      tabIndex={-1}
+      color={works ? "yellow" : "red"}
+      role={works ? "status" : "alert"}
+      title={works ? text.known : text.mend}
+      data-testid="needed"
+    >
+      <Stack gap="md">
+        {ends
+          .filter(([, probe]) => needsReview(probe))
+          .map(([title, probe]) => (
+            <section key={title} aria-label={title}>
+              <Text size="sm" fw={600} mb={4}>
+                {title}
+              </Text>
+              {told(probe).length > 0 ? (
+                <Findings findings={told(probe)} />
+              ) : (
+                <Text size="sm" style={{ overflowWrap: "anywhere" }}>
+                  <ServerMessage>{probe.message ?? probe.step}</ServerMessage>
+                </Text>
+              )}
+            </section>
+          ))}
+      </Stack>
+    </Alert>
+  );
+}

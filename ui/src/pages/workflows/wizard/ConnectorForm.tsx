@@ -1,0 +1,109 @@
+import { Box, Button, Fieldset, NativeSelect, SimpleGrid, Stack, Text } from "@mantine/core";
+import { useDisclosure } from "@mantine/hooks";
+import type { Connector, Side } from "../../../api/connections";
+import type { ProblemAt } from "../../../api/problem";
+import { databaseFields } from "../../../databases/fields";
+import { Field, FormContext, type Form } from "../../../forms/Field";
+import { withMember, type Schema } from "../../../forms/schema";
+import { member } from "../../../format/exact";
+import { childPointer } from "../../../format/jsonLocation";
+import { workflowText } from "../../../text/workflows";
+import { templateFields } from "./fields";
+import { HostField } from "./HostField";
+import type { ConnectorOptions, SelectedConnector, ConfiguredConnector } from "./templates";
+
+const text = workflowText.template;
+
+/** A template's source or sink: the connector and its essential settings. */
+export function ConnectorForm({
+  title,
+  side,
+  choice,
+  connectors,
+  problems,
+  value,
+  onChange,
+}: {
+  title: string;
+  side: Side;
+  choice: ConnectorOptions;
+  connectors: readonly Connector[];
+  problems: readonly ProblemAt[];
+  value: ConfiguredConnector;
+  onChange: (next: SelectedConnector) => void;
+}) {
+  const [isOpen, { toggle }] = useDisclosure(false);
+  const ours = choice.kinds.flatMap(
+    (kind) => connectors.find((each) => `${each.direction}s` === side && each.type === kind) ?? [],
+  );
+  const connector = ours.find((each) => each.type === value.type);
+  if (!connector) return null;
+  // Pointers are used as input IDs, and both sides have a host.
+  const pointer = `/${side}/config`;
+  const own: Form["own"] = {
+    ...databaseFields(side, connector, { ...value }, pointer),
+    [`${pointer}/host`]: (props) => (
+      <HostField
+        {...props}
+        isFirst={side === "sources"}
+        onAddress={(said) => onChange({ ...value, config: { ...value.config, ...said } })}
+      />
+    ),
+  };
+  const { short, long, rest, needed } = templateFields(connector, choice.asked);
+  const isWrong = ([name]: (typeof rest)[number]) =>
+    problems.some((problem) => `${problem.pointer}/`.startsWith(`${childPointer(pointer, name)}/`));
+  const showsRest = isOpen || rest.some(isWrong);
+  const field = (name: string, schema: Schema) => (
+    <Field
+      key={name}
+      schema={schema}
+      label={text.asked[`${connector.type}.${name}`] ?? text.asked[name] ?? name}
+      pointer={childPointer(pointer, name)}
+      value={member(value.config, name)}
+      onChange={(next) => onChange({ ...value, config: withMember(value.config, name, next) })}
+      required={needed.includes(name)}
+    />
+  );
+  const others = long.map(([name, schema]) => field(name, schema));
+  const kind = (
+    <NativeSelect
+      label={text.kind}
+      value={value.type}
+      onChange={(event) => onChange({ type: event.currentTarget.value })}
+      data={ours.map((each) => ({ value: each.type, label: each.title }))}
+    />
+  );
+  // The address comes before the credentials.
+  const isPlaced = short.some(([name]) => name === "host");
+  return (
+    <Fieldset legend={title} p="sm">
+      <FormContext value={{ root: connector.schema as Schema, problems, readOnly: false, own }}>
+        <Stack gap="sm" key={connector.type}>
+          {ours.length > 1 && !isPlaced && kind}
+          {!isPlaced && others}
+          {short.length > 0 && (
+            <SimpleGrid cols={{ base: 1, sm: 2 }} spacing="sm" verticalSpacing="sm">
+              {ours.length > 1 && isPlaced && kind}
+              {short.map(([name, schema]) => (
+                <Box key={name}>{field(name, schema)}</Box>
+              ))}
+            </SimpleGrid>
+          )}
+          {isPlaced && others}
+          {rest.some(([name]) => name === "table") && (
+            <Text size="xs" c="dimmed">
+              {text.targetTables}
+            </Text>
+          )}
+          <div>
+            <Button size="compact-sm" variant="subtle" aria-expanded={showsRest} onClick={toggle}>
+              {text.rest}
+            </Button>
+          </div>
+          {showsRest && rest.map(([name, schema]) => field(name, schema))}
+        </Stack>
+      </FormContext>
+    </Fieldset>
+  );
+}

@@ -1,0 +1,202 @@
+import { Alert, Button, Group, Modal, Stack, Text, TextInput } from "@mantine/core";
+import { notifications } from "@mantine/notifications";
+import { useMutation, useQuery, useQueryClient } from "@tanstack/react-query";
+import { useNavigate } from "@tanstack/react-router";
+import { useState } from "react";
+import { connectorsQuery, testConnection, type Probe, type Side } from "../../../api/connections";
+import { asProblem, type ProblemAt } from "../../../api/problem";
+import { importBundle, startWorkflow } from "../../../api/workflows";
+import { focusField } from "../../../forms/focus";
+import { NewId } from "../../../forms/NewId";
+import { attachToFields } from "../../../forms/fieldErrors";
+import { Problems } from "../../../forms/Problems";
+import { printExact } from "../../../format/exact";
+import { freeId, idOf } from "../../../format/id";
+import { ErrorAlert } from "../../../components/ErrorAlert";
+import { LinkAnchor } from "../../../components/LinkAnchor";
+import { text as base } from "../../../text/en";
+import { workflowText } from "../../../text/workflows";
+import { ConnectorForm } from "./ConnectorForm";
+import { CheckResults, needsReview } from "./CheckResults";
+import {
+  wizardBundle,
+  withDefaults,
+  type ConnectorOptions,
+  type SelectedConnector,
+  type WizardTemplate,
+  type ConfiguredConnector,
+} from "./templates";
+
+const text = workflowText.template;
+
+/** The connection test results of the source and sink. */
+interface CheckResult {
+  readonly source: Probe | undefined;
+  readonly sink: Probe | undefined;
+  /** Validation errors that prevented a connection test. */
+  readonly refused: readonly { readonly side: Side; readonly error: unknown }[];
+  /** The configuration that was tested. Any change requires a new test. */
+  readonly of: string;
+}
+
+/** The validation errors of the source and sink. */
+const problemsOf = (checked: CheckResult | undefined): ProblemAt[] =>
+  (checked?.refused ?? []).flatMap(({ side, error }) =>
+    attachToFields(asProblem(error).at).map((problem) => ({
+      ...problem,
+      pointer: `/${side}${problem.pointer}`,
+    })),
+  );
+
+/** Collects and tests a template's source and sink, then creates and starts the workflow. */
+export function TemplateWizard({
+  template,
+  taken,
+  onClose,
+}: {
+  template: WizardTemplate;
+  taken: readonly string[];
+  onClose: () => void;
+}) {
+  const client = useQueryClient();
+  const navigate = useNavigate();
+  const { data: connectors = [], isPending } = useQuery(connectorsQuery);
+  const [name, setName] = useState(() => freeId(taken, template.name));
+  const id = idOf(name) || template.name;
+  const [from, setSource] = useState<SelectedConnector>();
+  const [to, setSink] = useState<SelectedConnector>();
+  /** The first connector available on this node. */
+  const usual = ({ kinds }: ConnectorOptions): SelectedConnector => ({
+    type: kinds.find((kind) => connectors.some(({ type }) => type === kind)) ?? kinds[0] ?? "",
+  });
+  const source = withDefaults(from ?? usual(template.source), template.source, id);
+  const sink = withDefaults(to ?? usual(template.sink), template.sink, id);
+  const unbuilt = [source, sink].find((end) => !connectors.some(({ type }) => type === end.type));
+  const whole = printExact(wizardBundle({ id, name: name.trim() || id }, source, sink));
+  const check = useMutation({
+    mutationFn: async (): Promise<CheckResult> => {
+      const refused: { side: Side; error: unknown }[] = [];
+      const ask = async (side: Side, end: ConfiguredConnector) => {
+        try {
+          return await testConnection(side, { ...end });
+        } catch (error) {
+          refused.push({ side, error });
+          return undefined;
+        }
+      };
+      const probes = await Promise.all([ask("sources", source), ask("sinks", sink)]);
+      return { source: probes[0], sink: probes[1], refused, of: whole };
+    },
+    onSuccess: (found) => {
+      if ([found.source, found.sink].every((probe) => probe && !needsReview(probe))) make.mutate();
+    },
+  });
+  const make = useMutation({
+    mutationFn: async () => {
+      await importBundle(whole, false);
+      try {
+        await startWorkflow(id);
+        return { id, refused: undefined };
+      } catch (error) {
+        return { id, refused: asProblem(error) };
+      }
+    },
+    onSuccess: async (made) => {
+      await Promise.all(
+        ["workflows", "sources", "sinks"].map((key) => client.invalidateQueries({ queryKey: [key] })),
+      );
+      if (made.refused) return;
+      notifications.show({ message: text.made(made.id) });
+      await navigate({ to: "/workflows/$id", params: { id: made.id } });
+    },
+  });
+  const checked = check.data?.of === whole ? check.data : undefined;
+  const works = checked?.source?.ok === true && checked.sink?.ok === true;
+  const problems = problemsOf(checked);
+  const made = make.data;
+  return (
+    <Modal
+      // Open only once the fields exist, so that the first one receives focus.
+      opened={!isPending}
+      onClose={onClose}
+      title={template.title}
+      size="xl"
+      // Clicking outside must not discard the input.
+      closeOnClickOutside={false}
+      closeButtonProps={{ "aria-label": base.action.close }}
+    >
+      <form
+        noValidate
+        onSubmit={(event) => {
+          event.preventDefault();
+          if (works) make.mutate();
+          else check.mutate();
+        }}
+      >
+        <Stack gap="md">
+          <Text size="sm" c="dimmed">
+            {template.hint}
+          </Text>
+          {unbuilt && connectors.length > 0 && <Alert color="yellow" title={text.notBuilt(unbuilt.type)} />}
+          <TextInput
+            label={text.name}
+            description={<NewId id={id} />}
+            required
+            autoComplete="off"
+            value={name}
+            onChange={(event) => setName(event.currentTarget.value)}
+          />
+          <ConnectorForm
+            title={text.from}
+            side="sources"
+            choice={template.source}
+            connectors={connectors}
+            problems={problems}
+            value={source}
+            onChange={setSource}
+          />
+          <ConnectorForm
+            title={text.to}
+            side="sinks"
+            choice={template.sink}
+            connectors={connectors}
+            problems={problems}
+            value={sink}
+            onChange={setSink}
+          />
+          <Problems title={text.mend} problems={problems} onGo={focusField} />
+          {checked?.refused
+            .filter(({ error }) => asProblem(error).at.length === 0)
+            .map(({ side, error }) => (
+              <ErrorAlert key={side} error={error} />
+            ))}
+          {checked?.source && checked.sink && !made && [checked.source, checked.sink].some(needsReview) && (
+            <CheckResults source={checked.source} sink={checked.sink} isNext />
+          )}
+          {make.error && <ErrorAlert error={make.error} />}
+          {made?.refused && (
+            <>
+              <Text size="sm">
+                {text.notStarted(made.id)}{" "}
+                <LinkAnchor to="/workflows/$id" params={{ id: made.id }}>
+                  {text.open}
+                </LinkAnchor>
+              </Text>
+              <ErrorAlert error={made.refused} />
+            </>
+          )}
+          <Group justify="flex-end" gap="xs">
+            <Button variant="default" onClick={onClose}>
+              {base.action.cancel}
+            </Button>
+            {!made && (
+              <Button type="submit" loading={check.isPending || make.isPending}>
+                {works ? text.anyway : text.check}
+              </Button>
+            )}
+          </Group>
+        </Stack>
+      </form>
+    </Modal>
+  );
+}

@@ -1,0 +1,42 @@
+import { expect, test } from "vitest";
+import { usageById } from "./connectionUsage";
+import type { Status } from "./states";
+
+const now = 1_800_000_000_000;
+const away = { blocked: "connection refused", blocked_since_ms: now - 240_000, failures: 9 };
+const status = (workflow: string, sink: object, more: Partial<Status> = {}): Status => ({
+  workflow,
+  state: "running",
+  at_ms: now,
+  sinks: [{ id: "lake", type: "http", backlog: 40, next: 1, lagging: false, ...sink }],
+  ...more,
+});
+
+test("a sink that is away says so once for each workflow that waits for it, the one in trouble first", () => {
+  const uses = usageById("sinks", [status("calm", {}), status("stuck", away)], now).get("lake");
+  expect(uses).toEqual([
+    {
+      workflow: "stuck",
+      health: "stalled",
+      reason: "connection refused",
+      sinceMs: now - 240_000,
+      waiting: 40,
+    },
+    { workflow: "calm", health: "running", waiting: 40 },
+  ]);
+});
+
+test("what a node has not said lately is not known, and what is stopped is in no trouble", () => {
+  const old = status("old", away, { at_ms: now - 60_000 });
+  const stopped = status("stopped", away, { state: "stopped" });
+  const standings = usageById("sinks", [stopped, old], now)
+    .get("lake")
+    ?.map((use) => use.health);
+  expect(standings).toEqual(["unknown", "stopped"]);
+});
+
+test("sources have their own troubles", () => {
+  const source = { id: "hook", type: "webhook", ...away };
+  const uses = usageById("sources", [status("w", {}, { source })], now);
+  expect([uses.get("hook")?.[0]?.health, uses.has("lake")]).toEqual(["stalled", false]);
+});

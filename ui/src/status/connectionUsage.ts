@@ -1,0 +1,54 @@
+import { HEALTH_STYLES, STALE_MS, failureHealth, type Health, type Status } from "./states";
+
+/** The status of a source or sink in one workflow. */
+export interface ConnectionUsage {
+  readonly workflow: string;
+  readonly health: Health;
+  /** The error from the external system, if it is failing. */
+  readonly reason?: string;
+  /** When the error started. */
+  readonly sinceMs?: number;
+  /** A sink's backlog. */
+  readonly waiting?: number;
+}
+
+type EndpointStatus = NonNullable<Status["source"]> | Status["sinks"][number];
+
+/** The status of one source or sink of a workflow. */
+export function usageOf(
+  { workflow, state, at_ms: atMs }: Status,
+  end: EndpointStatus,
+  nowMs: number,
+): ConnectionUsage {
+  const waiting = "backlog" in end ? { waiting: end.backlog } : {};
+  if (state === "stopped" || state === "completed") return { workflow, health: state, ...waiting };
+  if (state === "unknown" || nowMs - atMs > STALE_MS) return { workflow, health: "unknown", ...waiting };
+  if ("paused" in end && end.paused) return { workflow, health: "waiting", ...waiting };
+  // A failed workflow is not running, but this source or sink is the cause only if it reports an error.
+  if (end.blocked == null)
+    return { workflow, health: state === "failed" ? "stopped" : "running", ...waiting };
+  const sinceMs = end.blocked_since_ms;
+  const since = sinceMs ? { sinceMs } : {};
+  return { workflow, health: failureHealth(sinceMs, nowMs), reason: end.blocked, ...since, ...waiting };
+}
+
+/** The statuses of all sources or sinks in their workflows, by ID, most urgent first. */
+export function usageById(
+  side: "sources" | "sinks",
+  statuses: Iterable<Status>,
+  nowMs: number,
+): ReadonlyMap<string, readonly ConnectionUsage[]> {
+  const all = new Map<string, ConnectionUsage[]>();
+  for (const status of statuses) {
+    const ends = side === "sinks" ? status.sinks : status.source ? [status.source] : [];
+    for (const end of ends) {
+      const use = usageOf(status, end, nowMs);
+      const known = all.get(end.id);
+      if (known) known.push(use);
+      else all.set(end.id, [use]);
+    }
+  }
+  for (const uses of all.values())
+    uses.sort((a, b) => HEALTH_STYLES[b.health].urgency - HEALTH_STYLES[a.health].urgency);
+  return all;
+}

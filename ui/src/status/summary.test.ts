@@ -1,0 +1,128 @@
+import { describe, expect, test } from "vitest";
+import { causes } from "./causes";
+import { healthOf, type Status } from "./states";
+import { summarize } from "./summary";
+
+const now = 1_800_000_000_000;
+
+function status(over: Partial<Status> = {}): Status {
+  return { workflow: "orders", state: "running", sinks: [sink("a", 0)], at_ms: now, ...over };
+}
+
+function sink(
+  id: string,
+  backlog: number,
+  blocked?: string,
+  sinceMs = now - 240_000,
+): Status["sinks"][number] {
+  const trouble = {
+    blocked: blocked ?? "",
+    blocked_since_ms: sinceMs,
+    blocked_latest_ms: now - 2_000,
+    failures: 52,
+  };
+  return { id, type: "http", backlog, next: 5, lagging: false, ...(blocked === undefined ? {} : trouble) };
+}
+
+const source = (over: Partial<NonNullable<Status["source"]>> = {}) => ({
+  id: "hook",
+  type: "webhook",
+  ...over,
+});
+const seen = (over: Partial<Status> = {}) => ({ active: true, status: status(over), nowMs: now });
+const said = (over: Partial<Status> = {}) => {
+  const { word, detail } = summarize(seen(over));
+  return `${word}: ${detail}`;
+};
+
+describe("what is told of a workflow", () => {
+  test("a sink that refuses is named with since when, what waits, and that nothing is lost", () => {
+    expect(said({ sinks: [sink("orders_pg", 8204, "the server refuses connections")] })).toBe(
+      "Stalled: sink orders_pg failing for 4 min 0 s: the server refuses connections; 8,204 messages waiting, none lost",
+    );
+  });
+
+  test("a sink is called by the name that people gave it", () => {
+    const named = { ...seen({ sinks: [sink("orders_pg", 1, "away")] }), nameOf: () => "Big orders" };
+    expect(summarize(named).detail).toMatch(/^sink “Big orders” failing for 4 min 0 s: away/);
+  });
+
+  test("one of several sinks that refuses is a retry, not a standstill", () => {
+    expect(healthOf(seen({ sinks: [sink("a", 0), sink("b", 3, "away")] }))).toBe("retrying");
+  });
+
+  test("what has just failed is being tried again before it is called a standstill", () => {
+    expect(healthOf(seen({ sinks: [sink("a", 3, "away", now - 1_000)] }))).toBe("retrying");
+  });
+
+  test("running is never said of a node that has gone silent (D6)", () => {
+    expect(healthOf(seen({ at_ms: now - 11_000 }))).toBe("unknown");
+  });
+
+  test("running is never said where the source gives nothing (D6)", () => {
+    const gone = source({ blocked: "connection refused", blocked_since_ms: now - 60_000 });
+    expect(said({ source: gone, reason: "source: connection refused" })).toBe(
+      "Stalled: source hook failing for 1 min 0 s: connection refused; nothing waiting",
+    );
+  });
+
+  test("a full disk is a wait, and no failure (I8)", () => {
+    expect(said({ reason: "the source waits: the log is full", sinks: [sink("a", 7)] })).toBe(
+      "Waiting: the source waits: the log is full; 7 messages waiting, none lost",
+    );
+  });
+
+  test("idle, failed and stopped are told apart", () => {
+    expect(said({ source: source({ newest_ms: now - 720_000 }) })).toBe(
+      "Idle: no input for 12 min; nothing waiting",
+    );
+    expect(said({ state: "failed", reason: "bad" })).toBe("Failed: bad; nothing waiting");
+    const stopped = {
+      active: false,
+      status: status({ state: "stopped", sinks: [sink("a", 18)] }),
+      nowMs: now,
+    };
+    expect(summarize(stopped)).toMatchObject({
+      word: "Stopped",
+      detail: "not ingesting; 18 messages buffered for the next start",
+    });
+  });
+
+  test("what is not known is not zero", () => {
+    expect(summarize({ active: true, status: null, nowMs: now }).health).toBe("waiting");
+    expect(summarize({ active: false, status: null, nowMs: now }).health).toBe("stopped");
+    expect(said({ state: "failed", reason: "bad", sinks: [] })).toBe("Failed: bad");
+  });
+
+  test("dead letters are not delivered, however little waits (D1)", () => {
+    expect(said({ dead_letters: 0 })).toBe("Running: nothing waiting, none lost");
+    expect(said({ dead_letters: 3 })).toBe("Running: nothing waiting, but 3 dead letters are undelivered");
+    expect(said({ dead_letters: 1, source: source({ newest_ms: now - 720_000 }) })).toBe(
+      "Idle: no input for 12 min; nothing waiting, but 1 dead letter is undelivered",
+    );
+  });
+});
+
+test("a sink that somebody has paused is named, with what waits for it", () => {
+  const paused = { ...sink("pg", 7), paused: true };
+  const seen = { active: true, status: status({ sinks: [paused] }), nowMs: now, nameOf: () => "Orders DB" };
+  expect(summarize(seen)).toMatchObject({
+    health: "waiting",
+    detail: "Orders DB is paused by a user; 7 messages waiting, none lost",
+  });
+});
+
+describe("what holds a workflow up", () => {
+  test("each place with its reason, since when and how often, the source first", () => {
+    const found = causes(status({ source: source({ blocked: "gone" }), sinks: [sink("a", 1, "away")] }));
+    expect(found).toEqual([
+      { at: "source", id: "hook", reason: "gone" },
+      { at: "sink", id: "a", reason: "away", sinceMs: now - 240_000, latestMs: now - 2_000, times: 52 },
+    ]);
+  });
+
+  test("a failure has the code that says what to do", () => {
+    expect(causes(status({ state: "failed", reason: "bad", epoch: 3 }))[0]?.code).toBe("HMD-0010");
+    expect(causes(status({ state: "failed", reason: "bad" }))[0]?.code).toBe("HMD-0011");
+  });
+});

@@ -1,0 +1,91 @@
+import { ago, span } from "../format/time";
+import { summaryText as text } from "../text/summary";
+import { causes } from "./causes";
+import { healthOf, waitingMessages, type HealthInput, type Health, type Status } from "./states";
+
+/** A one-line status summary of a workflow, for whoever is on call. */
+export interface StatusSummary {
+  readonly health: Health;
+  /** The status label. */
+  readonly word: string;
+  /** The cause, the backlog, and what is known to be safe. */
+  readonly detail: string;
+}
+
+export const HEALTH_LABELS: Readonly<Record<Health, string>> = text.word;
+
+/**
+ * Builds the summary from the reported source head, log end and sink cursors. Nothing is inferred from a
+ * later step.
+ */
+export function summarize(seen: HealthInput): StatusSummary {
+  const kind = healthOf(seen);
+  return { health: kind, word: HEALTH_LABELS[kind], detail: detail(kind, seen) };
+}
+
+/** Describes the backlog. Empty if no sink has reported its cursor. */
+function describeBacklog(status: Status | null | undefined): string[] {
+  const waiting = status ? waitingMessages(status) : undefined;
+  return waiting === undefined ? [] : [text.waiting(waiting)];
+}
+
+/** Describes the failing source or sink, the duration and the error. */
+function describeFailure(status: Status, { nowMs, nameOf }: HealthInput): string | undefined {
+  const [first, ...others] = causes(status);
+  if (!first) return status.reason ?? undefined;
+  if (first.at === "workflow") return first.reason;
+  const lasts = first.sinceMs === undefined ? undefined : span(nowMs - first.sinceMs);
+  const name = nameOf?.(first.at, first.id) ?? first.id;
+  const who = name === first.id ? name : text.named(name);
+  return text.trouble(first.at, who, others.length, lasts, first.reason);
+}
+
+/** Describes the paused sinks. */
+function describePaused({ status, nameOf }: HealthInput): string {
+  const paused = status?.sinks.filter((sink) => sink.paused) ?? [];
+  return text.paused(paused.map(({ id }) => nameOf?.("sink", id) ?? id));
+}
+
+/** Appends the dead letter count, which a healthy status must not hide. */
+function withDeadLetters(said: string, status: Status | null | undefined): string {
+  const dead = status?.dead_letters ?? 0;
+  return dead === 0 ? said : text.butDead(said, dead);
+}
+
+function detail(kind: Health, seen: HealthInput): string {
+  const { status, nowMs, active } = seen;
+  const sentence = (...parts: string[]) => [...parts, ...describeBacklog(status)].join("; ");
+  switch (kind) {
+    case "failed":
+      return sentence(status?.reason ?? text.noReason);
+    case "stalled":
+    case "retrying":
+      return sentence((status && describeFailure(status, seen)) ?? text.askedAgain);
+    case "idle": {
+      const newest = status?.source?.newest_ms;
+      return withDeadLetters(
+        newest == null ? sentence() : sentence(text.noInput(span(nowMs - newest))),
+        status,
+      );
+    }
+    case "running": {
+      const waiting = status ? waitingMessages(status) : undefined;
+      if (waiting === undefined) return "";
+      if (waiting > 0) return withDeadLetters(text.onTheWay(waiting), status);
+      return status?.dead_letters ? withDeadLetters(text.waiting(0), status) : text.allDelivered;
+    }
+    case "unknown":
+      return status ? text.lastHeard(ago(status.at_ms, nowMs)) : text.neverHeard;
+    case "waiting":
+      if (status?.state === "running") return sentence(status.reason ?? describePaused(seen));
+      return status?.reason ?? (active ? text.noNode : "");
+    case "starting":
+      return status?.state === "draining" ? sentence(text.draining) : text.asked;
+    case "completed":
+      return withDeadLetters(text.ended, status);
+    case "stopped":
+      return status ? withDeadLetters(text.stopped(waitingMessages(status) ?? 0), status) : text.neverRun;
+    case "blocked":
+      return text.blocked;
+  }
+}

@@ -1,0 +1,21 @@
+import { plural } from "../format/numbers";
+
+/** Strings for sink controls. */
+export const sinkControlsText = {
+  more: (sink: string) => `Actions for ${sink}`,
+  pause: "Pause",
+  resume: "Resume",
+  try: "Retry now",
+  skip: "Skip to latest…",
+  done: {
+    pause: (sink: string) => `Paused ${sink}. Its messages are buffered.`,
+    resume: (sink: string) => `Resumed ${sink}.`,
+    try: (sink: string) => `Retrying ${sink}.`,
+  },
+  skipTitle: (sink: string, messages: number) => `Skip ${plural(messages, "message")} for ${sink}?`,
+  skipText: (sink: string) =>
+    `${sink} will never receive its current backlog. Skipped messages do not become dead letters, and can be resent only if the workflow retains them. Other sinks are not affected.`,
+  skipDone: (sink: string) => `${sink} skipped to the latest message.`,
+  submit: "Skip messages",
+  paused: "paused by a user; messages are buffered",
+} as const;
