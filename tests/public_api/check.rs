@@ -1,0 +1,15 @@
+//! The public API of each release, recorded by `record.py` as code that uses all of it.
+//!
+//! The check is that this compiles: every path resolves, every function takes and returns the
+//! released types, every exhaustive struct and enum can still be matched, every trait can still be
+//! implemented, and every type keeps its trait implementations.
+
+#[allow(
+    warnings,
+    clippy::all,
+    clippy::pedantic,
+    reason = "generated code that is never run"
+)]
+mod f3fb254 {
+    include!("releases/f3fb254.rs");
+}
