@@ -2,7 +2,7 @@ import js from "@eslint/js";
 import hooks from "eslint-plugin-react-hooks";
 import ts from "typescript-eslint";
 
-/** Three words in a row. */
+/** Matches three consecutive words. */
 const SENTENCE = "/(^|[^0-9a-zA-Z])[a-zA-Z]{2,} [a-z]+ [a-z]{2,}/";
 
 export default ts.config(
@@ -17,7 +17,7 @@ export default ts.config(
     rules: {
       "@typescript-eslint/restrict-template-expressions": ["error", { allowNumber: true }],
       "@typescript-eslint/no-confusing-void-expression": ["error", { ignoreArrowShorthand: true }],
-      // A redirect is thrown; that is how the router has it.
+      // The router signals redirects by throwing.
       "@typescript-eslint/only-throw-error": [
         "error",
         { allow: [{ from: "package", package: "@tanstack/router-core", name: "Redirect" }] },
@@ -26,7 +26,7 @@ export default ts.config(
     },
   },
   {
-    // What people read stands in `src/text`, so that it can be translated.
+    // User-visible text belongs in `src/text`, so that it can be translated.
     files: ["src/**/*.{ts,tsx}"],
     ignores: ["src/text/**", "**/*.test.*", "src/app/theme.ts"],
     rules: {
@@ -38,7 +38,7 @@ export default ts.config(
           `Literal[value=${SENTENCE}]:not(ThrowStatement *, JSXAttribute[name.name=className] *)`,
           `TemplateElement[value.raw=${SENTENCE}]:not(ThrowStatement *, JSXAttribute[name.name=className] *)`,
           "ImportSpecifier[imported.name=plural]",
-        ].map((selector) => ({ selector, message: "Words belong in src/text." })),
+        ].map((selector) => ({ selector, message: "User-visible text belongs in src/text." })),
       ],
     },
   },
@@ -53,7 +53,7 @@ export default ts.config(
         URL: "readonly",
         setTimeout: "readonly",
         clearTimeout: "readonly",
-        // What tests have the browser do.
+        // Globals for code that tests run in the browser.
         document: "readonly",
         window: "readonly",
         performance: "readonly",

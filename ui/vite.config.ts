@@ -6,17 +6,17 @@ import postcss from "postcss";
 import type { Plugin } from "vite";
 import { defineConfig } from "vitest/config";
 
-/** Where `npm run dev` finds a node. */
+/** The node that `npm run dev` proxies to. */
 const node = process.env["HERMOD_SERVER"] ?? "http://127.0.0.1:8080";
 
 const PAGE = "dist/index.html";
 
 const PACKED = /\.(br|gz)$/;
 
-/** Classes of components, as Mantine names them. */
+/** Matches Mantine's component class names. */
 const CLASSES = /m_[0-9a-f]{7,8}/g;
 
-/** Leaves out the styles of components that are not used: they are a third of all. */
+/** Removes the styles of unused components, which are a third of the total. */
 function prune(): void {
   const names = readdirSync("dist/assets");
   const code = names
@@ -31,7 +31,7 @@ function prune(): void {
       if (selectors.length === 0) rule.remove();
       else if (selectors.length < rule.selectors.length) rule.selectors = selectors;
     });
-    // Browsers keep a file for good: what has changed has another name.
+    // Assets are cached indefinitely, so changed content needs a new file name.
     const text = styles.toString();
     const hash = createHash("sha256").update(text).digest("hex").slice(0, 8);
     const renamed = name.replace(/-[^-]*\.css$/, `-${hash}.css`);
@@ -42,7 +42,7 @@ function prune(): void {
   }
 }
 
-/** Packs everything beside itself, so that the node has nothing to compress while it serves. */
+/** Precompresses every asset, so that the node does not compress while serving. */
 function packed(): Plugin {
   return {
     name: "packed",
@@ -52,11 +52,11 @@ function packed(): Plugin {
       const paths = readdirSync("dist", { recursive: true, withFileTypes: true })
         .filter((each) => each.isFile() && !PACKED.test(each.name))
         .map((each) => `${each.parentPath}/${each.name}`);
-      // The page is packed last: `scripts/ui` knows by it that a build has come to its end.
+      // The HTML page is compressed last: `scripts/ui` uses it to detect a finished build.
       for (const path of [...paths.filter((each) => each !== PAGE), PAGE]) {
         const bytes = readFileSync(path);
         writeFileSync(`${path}.br`, brotliCompressSync(bytes));
-        // Over plain HTTP browsers take nothing smaller.
+        // Browsers do not accept Brotli over plain HTTP.
         writeFileSync(`${path}.gz`, gzipSync(bytes, { level: 9 }));
       }
     },
@@ -64,24 +64,24 @@ function packed(): Plugin {
 }
 
 /**
- * What pages have in common is one file, not forty: each costs a question. What few of them need, such as the picture of
- * a graph or the editor of texts, stays apart.
+ * Shared code goes into one chunk instead of forty, to save requests. Rarely used code, such as the graph
+ * canvas and the text editor, stays separate.
  */
 const SHARED = new RegExp(
   "node_modules/(@mantine|@tabler|@tanstack/(?!(react-)?virtual)|lossless-json)/|/src/(api|app|format|forms|components|status|text)/(?![Dd]iff|ThreeWay|Conflict|FormDialog|users|alerts|audit|schemas|settings|logs|cluster|discovery)",
 );
-/** What only those need who fill a form in. */
+/** Code that only forms need. */
 const FORMS = new RegExp(
   "@mantine/core/.*/(TagsInput|Select|MultiSelect|Autocomplete|Combobox|Pill|PillsInput|NumberInput|NativeSelect|Switch|Pagination)/" +
     "|/src/forms/(containers|scalars|Field|schema|JsonText|ProgramField|MessageWithKeyLinks|NewId|suggest|fieldErrors|drafts|Listing)|/src/editor/described|/src/components/(listing|bulk|labels/Tags(Field|Dialog))|/src/text/(editor|users|schemas|settings)",
 );
 const groups = [
   { name: "frame", tags: ["$initial" as const] },
-  // For tables of thousands of rows.
+  // For virtualized tables.
   { name: "rows", test: /node_modules\/@tanstack\/(react-)?virtual/, includeDependenciesRecursively: false },
   { name: "forms", test: FORMS, minShareCount: 2, includeDependenciesRecursively: false },
   { name: "parts", test: SHARED, minShareCount: 2, maxModuleSize: 50_000 },
-  // Of pages that lead to each other.
+  // Code shared by closely linked pages.
   {
     name: "pages",
     test: /\/src\/(pages\/(workflows?\/(?!wizard|trace\/(MessageTrace|Steps|Payload))|dead-letters\/letters)|canvas\/(useConnections|appearance))/,
@@ -94,7 +94,7 @@ export default defineConfig({
   plugins: [react(), packed()],
   server: {
     proxy: { "/api": node, "/readyz": node },
-    // The pages of error codes are those of the documentation.
+    // Error code pages come from the documentation.
     fs: { allow: [".", "../docs/errors"] },
   },
   build: {
@@ -109,7 +109,7 @@ export default defineConfig({
     setupFiles: ["src/jsdom.ts"],
     include: ["src/**/*.test.{ts,tsx}"],
     restoreMocks: true,
-    // One page for many files: a new one for each, with all that it loads, takes several times as long as the tests.
+    // Share one environment across files. Creating one per file takes several times longer than the tests.
     isolate: false,
   },
 });

@@ -1,5 +1,5 @@
-// Every page and all that opens on one, light and dark, wide and narrow: nothing that axe finds, nothing wider than the
-// window, no code in backticks.
+// Checks every page, dialog and menu in both themes and widths: no axe violations, no horizontal overflow and
+// no raw backticks.
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { WIDE, addresses, ask, launch, looks, open, setUp, visitor } from "./browser.mjs";
@@ -29,13 +29,13 @@ async function check(page, { path, within, open: act }) {
   assert.deepEqual(await looks(page, within), []);
 }
 
-test("pages of those who are not logged in", async () => {
+test("logged-out pages pass the accessibility checks", async () => {
   const stranger = await visitor(browser, node);
   for (const path of OUTSIDE) await check(stranger, { path });
   await stranger.context().close();
 });
 
-test("no page is left out", async () => {
+test("every route is covered", async () => {
   const known = [...OUTSIDE, ...places.map(({ path }) => path)];
   const unknown = routes().filter((route) => !known.some((path) => leadsTo(route, path)));
   assert.deepEqual(unknown, []);
@@ -44,8 +44,8 @@ test("no page is left out", async () => {
   assert.deepEqual(missing, []);
 });
 
-// Two look at a time: a page mostly waits for its own thread.
-test("every page, and all that opens on one", { concurrency: 2 }, async (context) => {
+// Two tabs run concurrently, because a page mostly waits on its own thread.
+test("every page, dialog and menu passes the accessibility checks", { concurrency: 2 }, async (context) => {
   const storageState = await page.context().storageState();
   const left = [...places];
   const look = async (page) => {
@@ -59,7 +59,7 @@ test("every page, and all that opens on one", { concurrency: 2 }, async (context
   await other.context().close();
 });
 
-test("D19: no page asks once for each of its rows", async (context) => {
+test("D19: no list page sends a request per row", async (context) => {
   const lists = ["/", "/workflows", "/sources", "/sinks", "/dead-letters", "/cluster"];
   for (const path of lists) {
     await context.test(path, async () => {
@@ -68,7 +68,7 @@ test("D19: no page asks once for each of its rows", async (context) => {
       page.on("request", note);
       await open(page, path);
       page.off("request", note);
-      // Some twenty workflows are there: an address that names one of them is asked for a row.
+      // There are about twenty workflows, so a request that names one is a per-row request.
       const rows = asked.filter((each) => /^\/api\/(workflows|sources|sinks)\/./.test(each));
       assert.deepEqual(rows, []);
     });

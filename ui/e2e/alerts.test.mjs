@@ -1,4 +1,4 @@
-// Alerts and notifications: through the pages, against the node and a webhook that listens.
+// Alerts and notifications, against a real node and a local webhook.
 import assert from "node:assert/strict";
 import { Buffer } from "node:buffer";
 import { once } from "node:events";
@@ -28,7 +28,7 @@ after(async () => {
   hook.close();
 });
 
-test("a channel is set up, tested and keeps its secret", async () => {
+test("a notification channel can be configured and tested, and keeps its secret", async () => {
   await open(page, "/settings");
   const form = page.getByRole("region", { name: "Notifications" });
   await form.getByLabel("Webhook URL", { exact: true }).fill(`http://127.0.0.1:${hook.address().port}/`);
@@ -39,7 +39,7 @@ test("a channel is set up, tested and keeps its secret", async () => {
   await form.getByText(/^Email: not set up/).waitFor();
   assert.equal(told.length, 1);
   assert.equal(await form.getByLabel("Webhook URL", { exact: true }).inputValue(), "");
-  // Saved again without a change, it stays.
+  // The secret survives a save that does not change it.
   await form.getByLabel("SMTP host").fill("mail.example.org");
   await form.getByRole("button", { name: "Save" }).click();
   await form.getByRole("button", { name: "Send test notification" }).click();
@@ -47,7 +47,7 @@ test("a channel is set up, tested and keeps its secret", async () => {
   assert.equal(told.length, 2);
 });
 
-test("where nothing is the matter the page says so", async () => {
+test("shows an empty state when there are no alerts", async () => {
   await open(page, "/alerts");
   await page.getByText("No active alerts").waitFor();
 });

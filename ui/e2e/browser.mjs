@@ -1,4 +1,4 @@
-// The browser, and what all tests do with it.
+// Browser setup and shared test helpers.
 import { readFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { chromium } from "playwright-core";
@@ -11,17 +11,17 @@ export const WIDE = { width: 1440, height: 900 };
 export const NARROW = { width: 390, height: 844 };
 export const THEMES = ["light", "dark"];
 
-/** How a page can be looked at: in every theme at every width. */
+/** Every combination of theme and width. */
 const LOOKS = THEMES.flatMap((theme) => [WIDE, NARROW].map((viewport) => [theme, viewport]));
 
-/** How the next one is looked at: in CI in one way, each in its turn. */
+/** The combinations to check next. CI checks one per page, in rotation. */
 function nextLooks() {
   if (!process.env.CI) return LOOKS;
   LOOKS.push(LOOKS.shift());
   return LOOKS.slice(-1);
 }
 
-/** Debian's, unless `CHROMIUM` names another. */
+/** Debian's Chromium, unless `CHROMIUM` is set. */
 export const CHROMIUM = {
   executablePath: process.env.CHROMIUM ?? "/usr/bin/chromium",
   args: ["--no-sandbox", "--disable-gpu", "--disable-quic", "--no-first-run"],
@@ -31,7 +31,7 @@ export function launch() {
   return chromium.launch(CHROMIUM);
 }
 
-/** A browser that nobody is logged in with, or whoever `storageState` is of. */
+/** Opens a logged-out browser context, or one with the session in `storageState`. */
 export async function visitor(browser, node, { viewport = WIDE, colorScheme = "light", storageState } = {}) {
   const context = await browser.newContext({
     baseURL: node.url,
@@ -46,7 +46,7 @@ export async function visitor(browser, node, { viewport = WIDE, colorScheme = "l
   return page;
 }
 
-/** Makes the first administrator, as the link that the node has printed says. */
+/** Creates the first administrator through the setup link. */
 export async function setUp(page, node) {
   await page.goto(`/setup#${node.token}`);
   await page.getByLabel("Password", { exact: false }).first().fill(PASSWORD);
@@ -54,14 +54,14 @@ export async function setUp(page, node) {
   await page.getByRole("heading", { name: "Dashboard", level: 1 }).waitFor();
 }
 
-/** Logs in on the page that asks for it. */
+/** Submits the login form. */
 export async function logIn(page, name, password = PASSWORD) {
   await page.getByLabel("Username").fill(name);
   await page.locator('input[name="password"]').fill(password);
   await page.getByRole("button", { name: "Log in" }).click();
 }
 
-/** Asks the node in the name of whoever is logged in. */
+/** Sends an API request as the logged-in user. */
 export async function ask(page, method, path, body) {
   return page.evaluate(
     async ([method, path, body]) => {
@@ -78,33 +78,33 @@ export async function ask(page, method, path, body) {
   );
 }
 
-/** Adds a person. */
+/** Creates a user. */
 export function addPerson(page, username, role) {
   return ask(page, "POST", "/api/users", { username, password: PASSWORD, role, full_name: "", email: "" });
 }
 
-/** Opens a page and waits until it shows what it is about; says whether there is such a page. */
+/** Opens a page and waits for it to load. Returns whether the page exists. */
 export async function open(page, path) {
   await page.goto(path);
   await settled(page);
   return (await page.locator("h1").count()) > 0;
 }
 
-/** Waits until nothing is loading any more. */
+/** Waits until nothing is loading. */
 export async function settled(page) {
   await page.locator("h1, :text-is('Not Found')").first().waitFor();
   await page.waitForFunction(() => !document.querySelector("[aria-busy=true]"));
   await page.waitForTimeout(250);
 }
 
-/** Addresses of the navigation, and of what it does not list. */
+/** The navigation's paths, plus those it does not list. */
 export async function addresses(page) {
   const links = page.getByRole("navigation").getByRole("link");
   const found = await links.evaluateAll((all) => all.map((link) => link.getAttribute("href")));
   return [...found, "/profile"];
 }
 
-/** Everything that axe finds wrong, one line each; `within` a selector only. */
+/** Returns axe violations, one per line, optionally only `within` a selector. */
 export async function faults(page, within) {
   if (!(await page.evaluate(() => "axe" in window))) await page.evaluate(AXE);
   const found = await page.evaluate(
@@ -116,7 +116,7 @@ export async function faults(page, within) {
   );
 }
 
-/** In the page: waits until colours have changed, also those that elements hand down to the next. */
+/** Runs in the page: waits for color transitions to finish, including inherited ones. */
 export async function still() {
   for (let calm = 0; calm < 3;) {
     await new Promise(window.requestAnimationFrame);
@@ -125,7 +125,7 @@ export async function still() {
   }
 }
 
-/** In the page: texts in which code stands in backticks, as nobody is meant to read it. */
+/** Runs in the page: finds text with unrendered backticks. */
 function quotes() {
   const texts = document.createTreeWalker(document.body, window.NodeFilter.SHOW_TEXT);
   const found = [];
@@ -138,8 +138,8 @@ function quotes() {
 }
 
 /**
- * What is wrong with the page that is open, light and dark, wide and narrow: what axe finds, what is too wide, and code that
- * is not shown as such. What has opened on a page can be looked at alone, `within` its selector.
+ * Checks the open page in both themes and widths for axe violations, overflow and unrendered backticks. Pass
+ * `within` to check only a dialog or menu.
  */
 export async function looks(page, within) {
   const wrong = await page.evaluate(quotes);
@@ -156,7 +156,7 @@ export async function looks(page, within) {
   return wrong;
 }
 
-/** By how many pixels the page is wider than its window. */
+/** The page's horizontal overflow in pixels. */
 export function overflow(page) {
   return page.evaluate(() => document.documentElement.scrollWidth - window.innerWidth);
 }

@@ -1,4 +1,4 @@
-// Building on the canvas: the way to a database, each interaction counted; notes, and the overview of a large graph.
+// Building on the canvas: interaction counts for a database workflow, notes and the minimap.
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { ask, launch, looks, NARROW, open, setUp, visitor, WIDE } from "./browser.mjs";
@@ -25,14 +25,14 @@ after(async () => {
 const button = (name) => page.getByRole("button", { name, exact: true });
 const note = (id) => page.locator(`[data-note="${id}"]`);
 
-test("from an empty list to a row of ten columns in PostgreSQL: at most 25 interactions", async () => {
+test("builds a workflow into a ten-column PostgreSQL table in at most 25 interactions", async () => {
   const count = await toPostgres(page, server.url());
   const row = "7|Ann|ann@example.com|12.50|EUR|paid|2026-12-20 10:00:00+00|NO|3|by the door";
   assert.equal(server.sql("SET timezone = 'UTC'; SELECT * FROM orders"), row);
   assert.ok(count <= 25, `${count} interactions`);
 });
 
-test("a note is written, moved, coloured, copied and undone, by keys and by pointer", async () => {
+test("notes can be written, moved, colored, copied and undone by keyboard and pointer", async () => {
   await ask(page, "POST", "/api/workflows/import", {
     workflow: {
       id: "noted",
@@ -66,7 +66,7 @@ test("a note is written, moved, coloured, copied and undone, by keys and by poin
   await bar.press("Control+z");
   await note("note-2").waitFor({ state: "detached" });
   assert.deepEqual(await looks(page, ".workbench-middle"), []);
-  // It is in the draft: it is there again, also where the graph is a list.
+  // The note is saved in the draft and also appears in the list view.
   await page.getByText(/draft saved/).waitFor();
   for (const size of [NARROW, WIDE]) {
     await page.setViewportSize(size);
@@ -75,7 +75,7 @@ test("a note is written, moved, coloured, copied and undone, by keys and by poin
   }
 });
 
-test("on a phone a note is written, coloured and taken back, and covers no node afterwards", async () => {
+test("on a phone, notes can be written, colored and restored, and do not cover steps", async () => {
   await page.setViewportSize(NARROW);
   await open(page, "/workflows/noted/edit");
   await button("Add note").click();
@@ -96,7 +96,7 @@ test("on a phone a note is written, coloured and taken back, and covers no node 
   assert.ok(written.y > first.y + first.height);
 });
 
-test("the overview of a graph that is larger than the view is shown by a key, leads there, and is remembered", async () => {
+test("the minimap toggles by shortcut, navigates on click and is remembered", async () => {
   const nodes = Array.from({ length: 12 }, (_, at) => ({ id: `n${at}`, type: "filter", x: 352 * at, y: 0 }));
   await ask(page, "PUT", "/api/workflows/wide/draft", { document: { id: "wide", nodes, edges: [] } });
   await open(page, "/workflows/wide/edit?node=n0");

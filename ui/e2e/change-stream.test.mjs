@@ -1,4 +1,5 @@
-// A change stream that is checked, shaped, enriched, joined and reckoned up: built by hand in the editor, while its node is killed.
+// A CDC workflow with validation, mapping, lookup, join and aggregation, built in the editor and run while
+// its node is killed repeatedly.
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { ask, launch, looks, open, setUp, visitor } from "./browser.mjs";
@@ -32,27 +33,27 @@ const panel = () => page.locator("aside").last();
 const button = (name) => page.getByRole("button", { name, exact: true });
 const box = (id) => page.locator(`.react-flow__node[data-id="${id}"]`);
 
-/** Fills settings of the node that is chosen, each by its name. */
+/** Fills the selected step's settings by name. */
 async function fill(values) {
   for (const [name, value] of Object.entries(values)) {
     await panel().locator(`[id$="/config/${name}"]`).fill(value);
   }
 }
 
-/** Adds a node behind another one, and fills its settings. */
+/** Adds a step after another one and fills its settings. */
 async function add(behind, kind, values = {}) {
   await button(`Add after ${behind}`).click();
   await page.getByRole("option", { name: kind }).first().click();
   await fill(values);
 }
 
-/** Puts the first entry into a list of settings. */
+/** Adds the first item to a list setting. */
 async function listed(name, value) {
   await panel().getByRole("group", { name, exact: true }).getByRole("button", { name: "Add" }).click();
   await fill({ [`${name}/0`]: value });
 }
 
-/** Draws a wire from one of a node's ways out to another node. */
+/** Draws an edge from one of a step's outputs to another step. */
 async function wire(from, way, to) {
   await button("Fit view").click();
   const start = box(from).locator(".react-flow__handle.source").nth(way);
@@ -65,7 +66,7 @@ async function wire(from, way, to) {
 
 const MINUTES = 6;
 
-/** Orders of a minute, each paid a little later, and one that nobody pays. */
+/** Inserts one minute of orders with slightly later payments, plus one unpaid order. */
 function minute(at) {
   const time = `timestamptz '2026-06-01 12:00+00' + interval '${at} min'`;
   server.sql(
@@ -75,7 +76,7 @@ function minute(at) {
   );
 }
 
-test("a change stream is checked, shaped, enriched, joined and reckoned up, and each change counts once", async () => {
+test("a CDC stream is validated, mapped, enriched, joined and aggregated, counting each change once", async () => {
   const database = { host: "127.0.0.1", port: String(server.port), user: "postgres", dbname: "shop" };
   await ask(page, "POST", "/api/sources", {
     id: "customers",
@@ -118,7 +119,7 @@ test("a change stream is checked, shaped, enriched, joined and reckoned up, and 
     minute(at);
     await node.die();
   }
-  // What comes later lets the minutes before it out.
+  // Later events advance the watermark and close the earlier windows.
   minute(99);
   const sums = () => messages(node, "data/workflow.ndjson").map(({ country, paid }) => `${country} ${paid}`);
   const expected = ["de 26.25", "se 31.25"].flatMap((sum) => Array(MINUTES).fill(sum));

@@ -1,4 +1,4 @@
-// Three nodes that elect a leader, each on ports that stay its own when it is killed and started again.
+// A three-node cluster whose nodes keep their ports across restarts.
 import { execFileSync } from "node:child_process";
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { createServer } from "node:net";
@@ -18,7 +18,7 @@ async function freePorts(count) {
   return ports;
 }
 
-/** Starts them with an administrator called `admin`. */
+/** Starts the cluster with an administrator named `admin`. */
 export async function startCluster() {
   const directory = mkdtempSync(join(tmpdir(), "hermod-e2e-"));
   const ports = await freePorts(2 * NAMES.length);
@@ -55,7 +55,7 @@ export async function startCluster() {
     const pages = await Promise.all(origins.map(pagesOf));
     return {
       names: NAMES,
-      /** By node, as a visitor needs it. */
+      /** One entry per node, in the form that `visitor` expects. */
       nodes: origins.map((origin, at) => ({ origin, url: pages[at].url })),
       kill: (at) => processes[at].kill(),
       async startAgain(at) {

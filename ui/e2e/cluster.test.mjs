@@ -1,4 +1,4 @@
-// A node of three is killed: what the pages of the others say, and what its own page says. None is reloaded.
+// Kills one of three nodes and checks its own page and the others', without reloading.
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { launch, logIn, visitor } from "./browser.mjs";
@@ -15,7 +15,7 @@ after(async () => {
   await cluster?.stop();
 });
 
-/** Somebody who is logged in at a node, with a mark that a reload would take away. */
+/** Logs in at a node and sets a marker that a reload would clear. */
 async function at(node) {
   const visited = await visitor(browser, cluster.nodes[node]);
   await visited.goto("/login");
@@ -27,17 +27,17 @@ async function at(node) {
 
 const isSamePage = (visited) => visited.evaluate(() => window.marked === true);
 
-test("the room of each node's disk is told", async () => {
+test("shows each node's free disk space", async () => {
   await page.getByRole("link", { name: "Cluster", exact: true }).first().click();
   const nodes = page.getByRole("table", { name: "Nodes" });
   for (const name of cluster.names) {
     const row = nodes.getByRole("row").filter({ has: page.getByText(name, { exact: true }) });
-    // A node says it with its lease.
+    // A node reports its disk space with its lease.
     await row.getByText(/^[\d.]+ [KMGT]iB free of [\d.]+ [KMGT]iB$/).waitFor({ timeout: 60_000 });
   }
 });
 
-test("the page of a node says that another one is lost, and that it is back", async () => {
+test("shows another node's failure and recovery", async () => {
   await page.getByRole("link", { name: "Cluster", exact: true }).first().click();
   const quorum = page.getByTestId("quorum");
   await quorum.getByText("Tolerates 1 more failure among 3 voters.").waitFor();
@@ -50,7 +50,7 @@ test("the page of a node says that another one is lost, and that it is back", as
   assert.equal(await isSamePage(page), true);
 });
 
-test("the page of a node that is lost says how old its values are, and goes on when the node is back", async () => {
+test("shows stale data while the page's own node is down, and recovers with it", async () => {
   const own = await at(1);
   const lost = own.getByTestId("lost");
   await cluster.kill(1);

@@ -1,4 +1,4 @@
-// Databases for people: tables are ticked, looked at, copied, and what a server lacks is said with what mends it.
+// Selecting, previewing and replicating tables, and reporting unmet prerequisites with their fixes.
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { after, before, test } from "node:test";
@@ -15,7 +15,7 @@ const SHOP = `
   INSERT INTO orders SELECT i, 1 + i % 2, i * 1.25 FROM generate_series(1, 300) i;
   CREATE SCHEMA crm; CREATE TABLE crm.visits (at timestamptz); ANALYZE;`;
 
-/** So many tables a server may have without anybody waiting for them. */
+/** The UI must stay responsive with this many tables. */
 const MANY = 5_000;
 
 let node, browser, page, server;
@@ -36,7 +36,7 @@ after(async () => {
 
 const dialog = () => page.getByRole("dialog");
 
-/** Says where a database is. */
+/** Fills in a database's connection settings. */
 async function fill(where, database, user = "postgres") {
   await where.getByLabel("Host").fill("127.0.0.1");
   await where.getByLabel("Port").fill(String(server.port));
@@ -44,10 +44,10 @@ async function fill(where, database, user = "postgres") {
   await where.getByLabel("User").fill(user);
 }
 
-/** Waits until SQL answers what is expected. */
+/** Waits until a query returns the expected result. */
 const answers = (sql, expected, database) => becomes(node, () => server.sql(sql, database), expected);
 
-/** Opens a template from the menu of the list. */
+/** Opens a template from the workflow list's menu. */
 async function begin(title) {
   await open(page, "/workflows");
   await page.getByRole("button", { name: "Create workflow" }).click();
@@ -61,7 +61,7 @@ const source = (id, tables, user = "postgres") => ({
   config: { host: "127.0.0.1", port: server.port, user, dbname: "shop", tables },
 });
 
-test("two tables are ticked by keyboard, looked at, and copied with their changes into another database", async () => {
+test("selects two tables by keyboard, previews them and replicates them to another database", async () => {
   await begin("Database → database");
   const from = dialog().getByRole("group", { name: "Read from" });
   const list = from.getByRole("button", { name: "List tables" });
@@ -88,7 +88,7 @@ test("two tables are ticked by keyboard, looked at, and copied with their change
 
   await fill(dialog().getByRole("group", { name: "Write to" }), "warehouse");
   await dialog().getByRole("button", { name: "Validate and start" }).click();
-  // The server of this test has no limit on its log, and says so before.
+  // The test server has no WAL retention limit, which produces a warning.
   await page.getByTestId("needed").getByText("max_slot_wal_keep_size").first().waitFor();
   assert.deepEqual(await looks(page, "[role=dialog]"), []);
   await dialog().getByRole("button", { name: "Start anyway" }).click();
@@ -100,7 +100,7 @@ test("two tables are ticked by keyboard, looked at, and copied with their change
   await answers("SELECT full_name FROM customers WHERE id = 1", "Ann", "warehouse");
 });
 
-/** Copies a new table of two rows by a template, and changes one of them; `rows` are the messages that have arrived. */
+/** Replicates a new two-row table with a template, then changes it. `rows` returns the delivered messages. */
 async function arrives(title, table, rows, url) {
   server.sql(`CREATE TABLE ${table} (id int PRIMARY KEY, city text)`, "shop");
   server.sql(`INSERT INTO ${table} VALUES (1, 'Bonn'), (2, 'Köln')`, "shop");
@@ -119,17 +119,17 @@ async function arrives(title, table, rows, url) {
   await becomes(node, seen, [...copied, [table, "update", "Ulm"], [table, "delete", undefined]]);
 }
 
-test("rows and their changes arrive in a file", () =>
+test("replicates rows and changes to a file", () =>
   arrives("Database → file", "parcels", () => messages(node, "data/database-to-files.ndjson")));
 
-test("rows and their changes arrive at a web service", async () => {
+test("replicates rows and changes to an HTTP API", async () => {
   const taken = [];
   const service = await takingService((body) => taken.push(JSON.parse(body)));
   await arrives("Database → HTTP API", "letters", () => taken, service.url);
   service.close();
 });
 
-test("one table is copied again after a question", async () => {
+test("re-snapshots one table after confirmation", async () => {
   server.sql("DELETE FROM orders", "warehouse");
   await open(page, "/workflows/database-to-database");
   await page.getByRole("button", { name: "Re-snapshot tables" }).click();
@@ -140,7 +140,7 @@ test("one table is copied again after a question", async () => {
   await answers("SELECT count(*) FROM orders", "10", "warehouse");
 });
 
-test("what a server lacks is said before the start, and its statements mend it", async () => {
+test("lists unmet prerequisites, with statements that fix them", async () => {
   server.sql("CREATE ROLE guest LOGIN");
   await ask(page, "POST", "/api/sources", source("guests", ["public.customers"], "guest"));
   await open(page, "/sources/guests");
@@ -161,7 +161,7 @@ test("what a server lacks is said before the start, and its statements mend it",
   assert.deepEqual(await statements(), found.slice(2));
 });
 
-test("what stands in the configuration stays, and what is not on the server is marked", async () => {
+test("preserves configured tables and marks those missing from the server", async () => {
   const typed = ["customers", "public.gone", "crm.*"];
   await ask(page, "POST", "/api/sources", source("typed", typed));
   await open(page, "/sources/typed");
@@ -181,7 +181,7 @@ test("what stands in the configuration stays, and what is not on the server is m
   assert.deepEqual(config.tables, [...typed, "public.orders"]);
 });
 
-test("a server that does not answer is quoted", async () => {
+test("shows the server's connection error", async () => {
   const away = source("away", ["public.orders"]);
   await ask(page, "POST", "/api/sources", { ...away, config: { ...away.config, dbname: "nowhere" } });
   await open(page, "/sources/away");
@@ -193,7 +193,7 @@ test("a server that does not answer is quoted", async () => {
     .waitFor();
 });
 
-test("columns are matched by name and by spelling, and what may not fit is marked", async () => {
+test("matches columns by exact and normalized name, and marks type mismatches", async () => {
   server.sql("CREATE TABLE sales (id bigint PRIMARY KEY, customer_id bigint, total integer)", "warehouse");
   const config = { host: "127.0.0.1", port: server.port, user: "postgres", dbname: "warehouse" };
   await ask(page, "POST", "/api/sinks", { id: "sales", type: "postgres", config: { ...config, table: "x" } });
@@ -218,9 +218,9 @@ test("columns are matched by name and by spelling, and what may not fit is marke
   ]);
 });
 
-test("a sink that goes by names is compared with the table that is read", async () => {
+test("compares a name-matched sink with the source table", async () => {
   const path = `${node.directory}/copy.db`;
-  // An empty file is an empty database.
+  // An empty file is a valid empty database.
   writeFileSync(path, "");
   await ask(page, "POST", "/api/sinks", { id: "lite", type: "sqlite", config: { path, table: "{table}" } });
   await open(page, "/sinks/lite");
@@ -230,7 +230,7 @@ test("a sink that goes by names is compared with the table that is read", async 
   assert.deepEqual(await looks(page), []);
 });
 
-test(`of ${MANY} tables only what is seen is drawn, and one is found at once`, async () => {
+test(`virtualizes and searches a list of ${MANY} tables`, async () => {
   const make = `DO $$ BEGIN FOR i IN 1..${MANY} LOOP EXECUTE format('CREATE TABLE t_%s (id int PRIMARY KEY)', i);
     IF i % 500 = 0 THEN COMMIT; END IF; END LOOP; END $$`;
   server.sql(make, "many");
@@ -244,7 +244,7 @@ test(`of ${MANY} tables only what is seen is drawn, and one is found at once`, a
   await page.getByText("1 of 5,000 tables").waitFor();
   await page.getByRole("option", { name: /^t_4999/ }).click();
   await page.getByRole("button", { name: "Remove public.t_4999" }).waitFor();
-  // The last one is reached by keyboard, though it was not drawn before.
+  // The last row is reachable by keyboard, although it was not rendered.
   await page.getByLabel("Search tables").fill("");
   await page.getByText("5,000 tables").first().waitFor();
   await page.getByRole("listbox").focus();

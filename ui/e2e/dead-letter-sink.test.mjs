@@ -1,4 +1,4 @@
-// The sink of dead letters, chosen in the settings of a workflow.
+// Selecting a dead-letter sink in the workflow settings.
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { ask, launch, open, setUp, visitor } from "./browser.mjs";
@@ -32,7 +32,7 @@ after(async () => {
   await node?.stop();
 });
 
-test("a sink that stands in no node is chosen for dead letters, and published", async () => {
+test("selects and publishes a dead-letter sink that is not in the graph", async () => {
   await open(page, "/workflows/orders/edit?settings=true");
   const sink = page.getByLabel("dead_letter_sink_id");
   await sink.selectOption("letters");

@@ -1,4 +1,4 @@
-// Dead letters: found by their cause, mended, replayed one by one or all at once, discarded.
+// Dead letters: grouping by cause, editing, single and bulk replay, and discarding.
 import assert from "node:assert/strict";
 import { after, afterEach, before, test } from "node:test";
 import { addPerson, ask, launch, logIn, open, setUp, settled, visitor } from "./browser.mjs";
@@ -30,7 +30,7 @@ after(async () => {
   await node?.stop();
 });
 
-/** Has `count` payments refused, each for want of a total, and returns how many are open then. */
+/** Sends `count` payments that are rejected for a missing total, and returns their bodies. */
 async function refuse(count) {
   const before = (await ask(page, "GET", "/api/workflows/payments/status")).dead_letters ?? 0;
   const bodies = Array.from({ length: count }, (_, at) => payment(2 * at + 1));
@@ -39,7 +39,7 @@ async function refuse(count) {
   return bodies;
 }
 
-/** Waits until the service has taken `count` payments since it was started, and returns the last. */
+/** Waits until the service has accepted `count` payments in total, and returns the last one. */
 async function taken(count) {
   const end = Date.now() + 60_000;
   while (service.taken.length < count) {
@@ -52,14 +52,14 @@ async function taken(count) {
 const cause = (status) => page.getByRole("link", { name: new RegExp(`answered with ${status}`) });
 const navigation = () => page.getByRole("navigation").getByRole("link", { name: "Dead letters" });
 
-test("D13: one is mended in five interactions, and only the bytes that were changed differ", async () => {
+test("D13: edits and replays a dead letter in five interactions, changing only the edited bytes", async () => {
   const [body] = await refuse(1);
   await open(page, "/");
   const by = person(page);
   await by.click(navigation());
   await by.click(cause(MISSING));
   await by.click(page.getByRole("link", { name: /^Dead letter .+\/\d+/ }));
-  // The editor has the focus, before the first character.
+  // The editor has focus, with the cursor at the start.
   await page.locator(".cm-focused").waitFor();
   await page.keyboard.press("ArrowRight");
   await by.type('"total":12.50,');
@@ -71,8 +71,8 @@ test("D13: one is mended in five interactions, and only the bytes that were chan
   await until(page, "payments", (status) => status.dead_letters === 0);
 });
 
-test("one that fails again says what it was before, and what was changed", async () => {
-  // An older one that is still open keeps the log from forgetting the one that is replayed.
+test("a replay that fails again shows the previous attempt and its edits", async () => {
+  // An older open dead letter keeps the log from trimming the replayed one.
   await refuse(2);
   const letters = page.getByRole("link", { name: /^Dead letter .+\/\d+/ });
   await open(page, "/dead-letters?workflow=payments");
@@ -91,7 +91,7 @@ test("one that fails again says what it was before, and what was changed", async
   await earlier.getByText('"total": -1,').waitFor();
 });
 
-test("a cause is replayed as a whole in four interactions, and what came of it is told", async () => {
+test("replays a whole cause in four interactions and reports the result", async () => {
   await refuse(30);
   service.strict = false;
   const before = service.taken.length;
@@ -108,7 +108,7 @@ test("a cause is replayed as a whole in four interactions, and what came of it i
   await taken(before + 30);
 });
 
-test("D16: a job is found again after a reload, and its cancel says what is done", async () => {
+test("D16: a job survives a reload, and reports its progress when canceled", async () => {
   await refuse(20);
   await open(page, "/dead-letters?workflow=payments");
   await page.getByRole("button", { name: /^Replay all \d+ matching/ }).click();
@@ -127,7 +127,7 @@ test("D16: a job is found again after a reload, and its cancel says what is done
     .waitFor();
 });
 
-test("D16: all that match are discarded only when the workflow's name was typed", async () => {
+test("D16: discarding all matches requires typing the workflow's name", async () => {
   await open(page, "/dead-letters?workflow=payments");
   await page.getByRole("button", { name: /^Discard all \d+ matching/ }).click();
   const dialog = page.getByRole("dialog");
@@ -141,7 +141,7 @@ test("D16: all that match are discarded only when the workflow's name was typed"
   await page.getByText("No open dead letters").waitFor();
 });
 
-test("D14: a large message is shown and changed piece by piece", async () => {
+test("D14: a large message is shown and edited in chunks", async () => {
   const filling = "x".repeat(325_000);
   const body = `{"currency":"XXX","filling":"${filling}","total":1,"last":9007199254740993}`;
   await post(node, "payments", [body]);
@@ -166,7 +166,7 @@ test("D14: a large message is shown and changed piece by piece", async () => {
   await until(page, "payments", (status) => status.dead_letters === 0);
 });
 
-test("one click leads from a dead letter to its way through the workflow, another to the sink that refused it", async () => {
+test("a dead letter links to its trace and to the sink that rejected it", async () => {
   await refuse(1);
   await open(page, "/dead-letters?workflow=payments");
   await page
@@ -184,13 +184,13 @@ test("one click leads from a dead letter to its way through the workflow, anothe
   await journey.locator('[data-sink="payments-ledger"][data-delivery="dead"]').waitFor();
 });
 
-test("who may only look sees why, not what, and which role it needs to mend", async () => {
+test("a Viewer sees the cause and the required role, but not the payload", async () => {
   await refuse(1);
   await addPerson(page, "vera", "Viewer");
   const viewer = await visitor(browser, node);
   await viewer.goto("/dead-letters?workflow=payments");
   await logIn(viewer, "vera");
-  // The test before has left one too.
+  // The previous test left one too.
   await viewer
     .getByRole("link", { name: /^Dead letter .+\/\d+/ })
     .first()

@@ -1,4 +1,4 @@
-// Drafts: what was only tried is not taken for what ran, a fault leads to its field, and a large graph can be worked at.
+// Drafts: previews stay out of live views, errors link to their fields, and large graphs are editable.
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { ask, launch, open, setUp, visitor } from "./browser.mjs";
@@ -41,7 +41,7 @@ after(async () => {
 
 const button = (name) => page.getByRole("button", { name, exact: true });
 
-test("D5: a message that was only tried is marked as such, and is seen in no run", async () => {
+test("D5: a preview message is marked as such and never appears in the live view", async () => {
   const live = await page.context().newPage();
   await open(live, "/workflows/notes?edge=in-mark");
   await live.getByText("Listening").waitFor();
@@ -60,7 +60,7 @@ test("D5: a message that was only tried is marked as such, and is seen in no run
   await live.close();
 });
 
-test("D8: a value of the wrong type is found without a run, and leads to its field; it cannot be published", async () => {
+test("D8: a type error is found without running, links to its field and blocks publishing", async () => {
   const { nodes, edges } = notes.workflow;
   const wrong = { id: "mark", type: "filter", config: { field: "amount", operator: "about", value: "1" } };
   const document = { nodes: nodes.map((each) => (each.id === "mark" ? wrong : each)), edges };
@@ -75,7 +75,7 @@ test("D8: a value of the wrong type is found without a run, and leads to its fie
   assert.equal((await ask(page, "GET", "/api/workflows?search=faulty")).total, 0);
 });
 
-test("D20: a graph of 500 nodes opens, is searched, and is changed", async () => {
+test("D20: a 500-step graph can be opened, searched and edited", async () => {
   await ask(page, "POST", "/api/workflows/import", bundle());
   await page.goto("/workflows/big/edit?node=keep-0-0");
   await page.getByLabel("Step name").waitFor({ timeout: 60_000 });
@@ -94,11 +94,11 @@ test("D20: a graph of 500 nodes opens, is searched, and is changed", async () =>
   assert.ok(document.edges.some((edge) => edge.source_id === "keep-0-0" && edge.target_id === "out-13"));
 });
 
-test("what comes behind a node that is out of view is asked in view", async () => {
+test("the picker for an off-screen step opens within the viewport", async () => {
   const first = page.locator('[data-id="keep-0-0"]');
   await first.focus();
   const { x, width } = await page.locator(".canvas").boundingBox();
-  // Between two rows of nodes there is nothing but the picture.
+  // The gap between two rows of steps is empty canvas.
   const gap = (await first.boundingBox()).y - 6;
   await page.mouse.move(x + width - 20, gap);
   await page.mouse.down();
@@ -112,7 +112,7 @@ test("what comes behind a node that is out of view is asked in view", async () =
   assert.ok((await asked.boundingBox()).x >= x);
 });
 
-test("D20: from afar few nodes are in the page, and each is reached by pointer, by keys and by a frame", async () => {
+test("D20: a zoomed-out graph mounts few steps, yet all are reachable by pointer, keyboard and box selection", async () => {
   await open(page, "/workflows/big/edit");
   await page.getByRole("button", { name: "Fit view" }).click();
   await page.locator(".canvas[data-sketch]").waitFor();

@@ -1,4 +1,4 @@
-// The editor of workflows, against the node: the ways that people take, each interaction counted, and two at one workflow.
+// The workflow editor against a real node: common tasks with interaction counts, and concurrent editing.
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { PASSWORD, addPerson, ask, launch, logIn, open, setUp, visitor } from "./browser.mjs";
@@ -21,26 +21,26 @@ const button = (name) => page.getByRole("button", { name, exact: true });
 const box = (id) => page.locator(`.react-flow__node[data-id="${id}"]`);
 const focused = (selector) => hasFocus(page, selector);
 
-test("from an empty node: four interactions to the first message seen arriving, changed, in a file", async () => {
+test("a template delivers a transformed first message to a file in four interactions", async () => {
   const count = await byTemplate(page);
   const [message] = messages(node, "data/webhook-to-file.ndjson");
   assert.equal(message.status, "received");
   assert.ok(count <= 4, `${count} interactions`);
 });
 
-test("from scratch by mouse: at most 15 interactions to messages live in a file", async () => {
+test("builds a workflow from scratch by mouse in at most 15 interactions", async () => {
   const count = await byMouse(page);
   assert.equal(messages(node, "data/workflow.ndjson")[0].seen, true);
   assert.ok(count <= 15, `${count} interactions`);
 });
 
-test("the same by keyboard alone", async () => {
+test("builds a workflow from scratch by keyboard in at most 15 interactions", async () => {
   const count = await byKeyboard(page);
   assert.equal(messages(node, "data/workflow-2.ndjson")[0].seen, true);
   assert.ok(count <= 15, `${count} interactions`);
 });
 
-test("what a node makes of a message stands beside its settings, with what it changes marked (B3, D5, D7)", async () => {
+test("previews a step's output next to its settings and marks the changes (B3, D5, D7)", async () => {
   await open(page, "/workflows/workflow/edit?node=mapping");
   await page.getByText("mock data").waitFor();
   await page.getByLabel("Value").fill("source.item");
@@ -51,7 +51,7 @@ test("what a node makes of a message stands beside its settings, with what it ch
   await page.getByRole("button", { name: "Undo" }).click();
 });
 
-test("a wire that cannot be is refused while it is drawn, with its reason (B2)", async () => {
+test("an invalid edge shows its reason while being drawn (B2)", async () => {
   await open(page, "/workflows/workflow/edit");
   const from = await box("mapping").locator(".react-flow__handle.source").boundingBox();
   const to = await box("webhook").boundingBox();
@@ -63,7 +63,7 @@ test("a wire that cannot be is refused while it is drawn, with its reason (B2)",
   assert.equal(await page.locator(".react-flow__edge").count(), 2);
 });
 
-test("what is done is undone and redone, copied and pasted as JSON, and never lost by leaving the page", async () => {
+test("supports undo, redo, copy and paste, and keeps the draft across reloads", async () => {
   await open(page, "/workflows/workflow/edit");
   await box("mapping").click();
   await page.keyboard.press("Escape");
@@ -82,7 +82,7 @@ test("what is done is undone and redone, copied and pasted as JSON, and never lo
   assert.match(await page.getByTestId("live").innerText(), /^v1 live since \d\d:\d\d:\d\d/);
 });
 
-test("a guarantee that a sink does not give is refused at its edge, with the reason", async () => {
+test("an unmet delivery guarantee is flagged on its edge, with the reason", async () => {
   await open(page, "/workflows/workflow/edit?settings=true");
   await page.getByLabel("repeats").selectOption("idempotent");
   await page.locator("[data-refused]", { hasText: "at least once" }).waitFor();
@@ -93,7 +93,7 @@ test("a guarantee that a sink does not give is refused at its edge, with the rea
     .waitFor();
 });
 
-test("two edit one workflow: the second is told who was faster, sees both changes, and nothing is lost (D2, D4)", async () => {
+test("a conflicting publish shows the other author and both changes, and loses nothing (D2, D4)", async () => {
   await addPerson(page, "mara", "Editor");
   const other = await visitor(browser, node);
   await other.goto("/login");
@@ -119,7 +119,7 @@ test("two edit one workflow: the second is told who was faster, sees both change
   await other.context().close();
 });
 
-test("what two have changed in different places is put together", async () => {
+test("merges non-overlapping concurrent changes", async () => {
   await open(page, "/workflows/workflow-2/edit?node=mapping");
   await page.getByLabel("Value").fill("together");
   const bundle = await ask(page, "GET", "/api/workflows/workflow-2/export");
@@ -136,7 +136,7 @@ test("what two have changed in different places is put together", async () => {
   assert.match(JSON.stringify(saved), /"together"/);
 });
 
-/** Runs in the page: wires that are drawn, and those among them that do not lead from one node of their row to the next. */
+/** Runs in the page: counts the rendered edges, and those that do not attach to their steps. */
 function astray() {
   const rect = (id) => document.querySelector(`.react-flow__node[data-id="${id}"]`).getBoundingClientRect();
   const wires = [...document.querySelectorAll(".react-flow__edge")].flatMap((edge) => {
@@ -147,7 +147,7 @@ function astray() {
   return { drawn: wires.length, astray: wires.filter((far) => far > 20).length };
 }
 
-test("wires of a large graph end at their nodes, from afar and near", async () => {
+test("edges of a large graph attach to their steps at every zoom level", async () => {
   const ids = Array.from({ length: 120 }, (_, at) => `n${at}`);
   const [first, last] = [ids[0], ids.at(-1)];
   const config = { field: "index", operator: ">=", value: "0" };
@@ -177,7 +177,7 @@ test("wires of a large graph end at their nodes, from afar and near", async () =
   assert.equal(near.astray, 0);
 });
 
-test("a viewer looks and changes nothing, and is told why", async () => {
+test("the editor is read-only for a Viewer and explains why", async () => {
   await addPerson(page, "vera", "Viewer");
   const viewer = await visitor(browser, node);
   await viewer.goto("/login");
@@ -190,7 +190,7 @@ test("a viewer looks and changes nothing, and is told why", async () => {
   await viewer.context().close();
 });
 
-test("a program is completed while it is typed, and what does not go with it is said", async () => {
+test("autocompletes VRL and reports conflicting settings", async () => {
   await open(page, "/workflows/workflow/edit?node=mapping");
   await page.getByText("mock data").waitFor();
   const program = page.getByRole("combobox", { name: "vrl" });
@@ -203,14 +203,14 @@ test("a program is completed while it is typed, and what does not go with it is 
   await page.getByRole("option", { name: ".item" }).click();
   await page.keyboard.type(")");
   assert.equal(await program.inputValue(), ".loud = upcase(.item)");
-  // It stands beside the fields that were set before.
+  // The program conflicts with the fields that were set earlier.
   await page
     .getByText(/cannot stand beside a program/)
     .first()
     .waitFor();
 });
 
-test("workflows built from scratch get paths and files of their own, derived from their names", async () => {
+test("workflows built from scratch get their own paths and files, derived from their names", async () => {
   const option = (name) => page.getByRole("option", { name }).first();
   for (const [name, id] of [
     ["Shop orders", "shop-orders"],

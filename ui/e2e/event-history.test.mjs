@@ -1,11 +1,11 @@
-// The morning after: what the first page says of the night is what has happened, as `night.mjs` has written it down.
+// Checks that the dashboard's event history matches what `night.mjs` recorded.
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { ask, launch, logIn, looks, open, settled, visitor } from "./browser.mjs";
 import { startCluster } from "./cluster.mjs";
 import { nameOf, night } from "./night.mjs";
 
-/** What people did is in the list too, and how the nodes began. */
+/** User actions and node starts, which the timeline also lists. */
 const BY_DAY = /^(workflow_(published|switched_on)|administered|node_started)$/;
 
 let cluster, browser, page, book;
@@ -32,14 +32,14 @@ after(async () => {
 const rows = (kind) => page.getByTestId("timeline").locator(`li[data-kind="${kind}"]`);
 const lookAt = (kind) => rows(kind).getByRole("button", { name: /^Inspect/ });
 
-/** When something began, as the page says it. */
+/** An event's start time, as shown on the page. */
 async function begun(kind) {
   const label = await lookAt(kind).getAttribute("aria-label");
   const [, date, clock, zone] = /(\S+) (\S+) (\S+)$/.exec(label);
   return Date.parse(`${date}T${clock}${zone.replace("−", "-")}`);
 }
 
-/** When something was over, as the page says it: on the day on which it began, or after that midnight. */
+/** An event's end time, as shown on the page: on its start date, or past midnight. */
 async function ended(kind) {
   const [said] = /\d\d:\d\d:\d\d$/.exec(await rows(kind).locator("[data-over]").innerText());
   const from = await begun(kind);
@@ -48,20 +48,20 @@ async function ended(kind) {
   return until.getTime() < from ? until.getTime() + 86_400_000 : until.getTime();
 }
 
-/** The page says whole seconds, and may be two beside the book. */
+/** The page shows whole seconds and may be off by two. */
 function isAbout(said, written, what) {
   const beside = said + 500 - written;
   assert.ok(Math.abs(beside) <= 2_500, `${what} is ${beside} ms beside the book`);
 }
 
-test("the night is told once and as a whole: an outage, a restart, a node that is gone, a takeover", async () => {
+test("the timeline lists the outage, restart, node loss and failover once each", async () => {
   const all = page.getByTestId("timeline").getByRole("listitem");
   const kinds = await all.evaluateAll((found) => found.map((each) => each.dataset.kind));
   const nightly = kinds.filter((kind) => !BY_DAY.test(kind)).sort();
   assert.deepEqual(nightly, ["alert", "node_away", "sink_away", "workflow_taken_over"]);
 });
 
-test("the outage says which sink, since when, and how many waited", async () => {
+test("the outage event shows the sink, start time and peak backlog", async () => {
   const { workflow, waited, fromMs } = book.outage;
   const said = await rows("sink_away").innerText();
   assert.match(said, new RegExp(`Sink ${nameOf(workflow)} in ${workflow}: Unreachable for \\d+ s\\. \\S`));
@@ -70,7 +70,7 @@ test("the outage says which sink, since when, and how many waited", async () => 
   isAbout(await begun("sink_away"), fromMs, "the outage");
 });
 
-test("the restart says which node, and that it is back", async () => {
+test("the restart event shows the node and its recovery", async () => {
   const { node, untilMs } = book.restart;
   const said = await rows("node_away").innerText();
   assert.match(said, new RegExp(`Node ${node} down for (\\d+ s|less than 1 s): killed`));
@@ -78,7 +78,7 @@ test("the restart says which node, and that it is back", async () => {
   isAbout(await ended("node_away"), untilMs, "the return");
 });
 
-test("the takeover says who took what from whom, and the node that is gone is named first of all", async () => {
+test("the failover event names the workflow and both nodes, and the lost node is shown first", async () => {
   const { workflow, from, to, fromMs, untilMs } = book.takeover;
   await rows("workflow_taken_over").getByText(`${workflow} failed over from ${from} to ${to}`).waitFor();
   isAbout(await begun("workflow_taken_over"), untilMs, "the takeover");
@@ -88,7 +88,7 @@ test("the takeover says who took what from whom, and the node that is gone is na
   await page.getByText(`Events from ${from} are missing`).waitFor();
 });
 
-test("every message came in, was delivered once, and is counted", async () => {
+test("every message is ingested, delivered once and counted", async () => {
   for (const [id, sent] of Object.entries(book.sent))
     assert.deepEqual(
       book.taken[id],
@@ -104,12 +104,12 @@ test("every message came in, was delivered once, and is counted", async () => {
   assert.deepEqual(counted, [book.sent[workflow], book.sent[workflow], waited]);
 });
 
-test("an outage ends and a node dies when they do, to the second", async () => {
+test("outage and crash times are accurate to the second", async () => {
   isAbout(await ended("sink_away"), book.outage.untilMs, "the end of the outage");
   isAbout(await begun("node_away"), book.restart.fromMs, "the death");
 });
 
-test("one click leads from each event to its minute: log lines, and the messages of its workflow", async () => {
+test("each event links to the logs and messages of its minute", async () => {
   const moment = page.getByTestId("moment");
   const links = {
     node_away: undefined,
@@ -128,14 +128,14 @@ test("one click leads from each event to its minute: log lines, and the messages
   }
   assert.deepEqual(await looks(page), []);
   await moment.getByRole("link", { name: /^View messages in/ }).click();
-  // They were delivered, and this workflow keeps none: the page says so, and how it would.
+  // The messages were delivered and this workflow has no retention, which the page explains.
   await page.getByText("Delivered messages are not retained").waitFor();
   await page.goBack();
   await moment.getByRole("link", { name: "View logs for this minute" }).click();
   await page.getByRole("log").getByText(book.outage.workflow).first().waitFor();
 });
 
-test("all workflows are in order in the morning, those too that rest on another node", async () => {
+test("all workflows are healthy afterward, including idle ones on other nodes", async () => {
   await open(page, "/");
   assert.equal(await page.getByTestId("summary").innerText(), "All 3 workflows are healthy.");
   await page.getByTestId("sentence").getByText("0 waiting, none lost").waitFor();

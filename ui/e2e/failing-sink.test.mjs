@@ -1,4 +1,4 @@
-// At night: what fails is named at once, with its cause.
+// A failing sink and its cause are visible immediately.
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { launch, setUp, visitor } from "./browser.mjs";

@@ -1,4 +1,4 @@
-// What the pages say is so: where a message ended, who is refused, what is away, what was typed.
+// The UI reports accurately: message outcomes, rejected senders, outages and user input.
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { createServer } from "node:http";
@@ -24,7 +24,7 @@ after(async () => {
 
 const button = (name) => page.getByRole("button", { name, exact: true });
 
-/** Makes a workflow from a webhook to a sink, and starts it. */
+/** Creates and starts a workflow from a webhook to a sink. */
 async function begin(id, sink, { middle = [], ...more } = {}) {
   const ids = ["in", ...middle.map((each) => each.id), "out"];
   const nodes = [
@@ -42,7 +42,7 @@ async function begin(id, sink, { middle = [], ...more } = {}) {
   await until(page, id, (status) => status.state === "running");
 }
 
-test("a message that is filtered is no delivery, and the node that did it is named", async () => {
+test("a filtered message is not reported as delivered, and its filter is named", async () => {
   const real = { id: "real", type: "filter", config: { field: "test", operator: "!=", value: "true" } };
   await begin("filtered", { type: "file", config: { filename: "filtered.ndjson" } }, { middle: [real] });
   await open(page, "/workflows/filtered");
@@ -57,7 +57,7 @@ test("a message that is filtered is no delivery, and the node that did it is nam
   assert.deepEqual([sink.next, sink.delivered], [2, 1]);
 });
 
-test("a sink that is away is told in the list and on its page, and senders without room at their source", async () => {
+test("an unreachable sink is shown in the list and on its page, and backpressure is shown at the source", async () => {
   const service = await takingService();
   const sink = { name: "Accounting", type: "http", config: { url: service.url } };
   const buffer = { type: "ring", messages: 1 };
@@ -74,7 +74,7 @@ test("a sink that is away is told in the list and on its page, and senders witho
     .waitFor();
   assert.deepEqual(await looks(page), []);
   await page.setViewportSize(WIDE);
-  // Of two troubles the sentence has the first, and the list both.
+  // With two errors, the summary shows the first and the list shows both.
   await open(page, "/workflows/full");
   await page.getByTestId("causes").getByText("Sink Accounting").waitFor();
   for (const path of ["/", "/sources", "/sources/full-in", "/workflows/full"]) {
@@ -86,7 +86,7 @@ test("a sink that is away is told in the list and on its page, and senders witho
   }
 });
 
-test("what is typed over a secret is saved, by Enter and without a click into the field", async () => {
+test("a replaced secret receives focus and is saved with Enter", async () => {
   const seen = [];
   const server = createServer((asked, answer) => {
     seen.push([asked.headers["x-key"], asked.headers["x-other"]].join());
@@ -115,7 +115,7 @@ test("what is typed over a secret is saved, by Enter and without a click into th
   server.close();
 });
 
-test('"Big orders" keeps its space, and its id is made from it', async () => {
+test("a name keeps its spaces, and the ID is derived from it", async () => {
   await open(page, "/workflows/-new");
   await page
     .getByRole("option", { name: /^Webhook/ })
@@ -134,7 +134,7 @@ test('"Big orders" keeps its space, and its id is made from it', async () => {
   assert.equal((await ask(page, "GET", "/api/workflows/big-orders")).name, "Big orders");
 });
 
-test("what stands in a file is told as it is named, with the way to each key that says otherwise", async () => {
+test("detects a file's format and links to the keys that override it", async () => {
   const file = join(node.directory, "bestellungen.csv");
   const rows = ["Bestellungen im März", "", "Nr;Kunde;Betrag", "1;Müller;1.234,56", "2;Café;99,90"];
   writeFileSync(file, rows.join("\r\n"), "latin1");
@@ -147,12 +147,12 @@ test("what stands in a file is told as it is named, with the way to each key tha
   await page.getByLabel("format", { exact: true }).selectOption("csv");
   for (const said of ["windows-1252", "semicolons", "decimal comma", "in line 3"])
     await found.getByText(said).waitFor();
-  // Its field is folded away until it is asked for.
+  // The field is collapsed until the link is clicked.
   await found.getByRole("button", { name: "encoding" }).click();
   await hasFocus(page, '[id="/config/encoding"]');
 });
 
-test("a filter is told how numbers in text are written", async () => {
+test("a filter accepts a decimal separator", async () => {
   const big = { id: "big", type: "filter", config: { field: "total", operator: ">", value: "1000" } };
   await begin("comma", { type: "file", config: { filename: "comma.ndjson" } }, { middle: [big] });
   await open(page, "/workflows/comma/edit?node=big");
@@ -165,7 +165,7 @@ test("a filter is told how numbers in text are written", async () => {
   assert.equal(nodes[1].config.conditions[0].decimal, "comma");
 });
 
-test("a second node is added on a phone, by a finger and by keyboard", async () => {
+test("adds a step on a phone by touch and by keyboard", async () => {
   await page.setViewportSize(NARROW);
   await open(page, "/workflows/big-orders/edit");
   await page.getByRole("button", { name: "Add after webhook" }).click();

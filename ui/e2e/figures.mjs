@@ -1,4 +1,4 @@
-// Measures the interface, a row for each figure: `npm run figures`, or `make bench-ui`, which builds what it needs.
+// UI benchmarks, one row per measurement. Run `npm run figures`, or `make bench-ui` to build first.
 import { launch } from "./browser.mjs";
 import { graph } from "./figures/graph.mjs";
 import { idle } from "./figures/idle.mjs";

@@ -1,4 +1,4 @@
-// The workflows of a shop: most deliver, some cannot, one fails at a sink that refuses what it is given.
+// Example workflows for a shop: most are healthy, some are stalled, and one has a sink that rejects messages.
 import { createServer } from "node:http";
 import { text } from "node:stream/consumers";
 
@@ -10,10 +10,10 @@ const file = (name, config = {}) => ({
 });
 const http = (url, beside = {}) => ({ type: "http", config: { url }, ...beside });
 
-/** So that a refused message is a dead letter at once. */
+/** Dead-letters rejected messages quickly. */
 const QUICK = { retry: { max_retries: 1, interval: "10ms" } };
 
-/** A bundle with one source, one way, and one or more sinks. */
+/** A bundle with one source, one path, and one or more sinks. */
 function bundle(id, name, source, sinks, middle) {
   const all = Object.entries(sinks);
   const way = middle ? [middle.id] : [];
@@ -39,7 +39,10 @@ function bundle(id, name, source, sinks, middle) {
   };
 }
 
-/** All of them. `refusing` is the address of a service that takes only some, `leaving` that of one that goes away. */
+/**
+ * All workflows. `refusing` is the URL of a service that rejects some messages, and `leaving` of one that
+ * goes down.
+ */
 export function fleet({ refusing, leaving }) {
   const price = {
     id: "price",
@@ -74,10 +77,13 @@ export function fleet({ refusing, leaving }) {
   ];
 }
 
-/** Those that somebody has stopped, or never started. */
+/** The workflows that are stopped or were never started. */
 export const STOPPED = ["returns", "supplier-orders"];
 
-/** A service that refuses some payments while it is `strict`, for one of three reasons; `taken` are the bodies of the others. */
+/**
+ * A service that rejects some payments for one of three reasons while `strict` is set. `taken` holds the
+ * accepted bodies.
+ */
 export async function refusingService() {
   const service = { strict: true, taken: [] };
   const server = createServer((asked, answer) => {
@@ -85,7 +91,7 @@ export async function refusingService() {
     asked.on("data", (part) => (body += part));
     asked.on("end", () => {
       const { total, currency } = JSON.parse(body);
-      // Without a total, in a currency that does not exist, below zero.
+      // Missing total, unknown currency or negative total.
       const status = total === undefined ? 422 : currency === "XXX" ? 409 : total < 0 ? 400 : 200;
       const isTaken = status === 200 || !service.strict;
       if (isTaken) service.taken.push(body);
@@ -95,7 +101,7 @@ export async function refusingService() {
   return Object.assign(service, await listening(server));
 }
 
-/** A service that takes everything, until it is closed. `take` gets each body. */
+/** A service that accepts everything until it is closed. `take` receives each body. */
 export function takingService(take = () => undefined) {
   return listening(
     createServer(async (asked, answer) => {
@@ -105,7 +111,7 @@ export function takingService(take = () => undefined) {
   );
 }
 
-/** A service that takes lists of messages, and says of each with which status; `taken` are those that it has. */
+/** A service that accepts batches and returns a status per message. `taken` holds the accepted ones. */
 export async function batchService(statusOf) {
   const taken = [];
   const server = createServer(async (asked, answer) => {
@@ -117,10 +123,10 @@ export async function batchService(statusOf) {
   return { taken, ...(await listening(server)) };
 }
 
-/** Where a server listens that goes with the test. */
+/** Starts a test server and returns its address. */
 export async function listening(server) {
   await new Promise((resolve) => server.listen(0, "127.0.0.1", resolve));
-  // A test that has ended does not wait for it.
+  // Do not keep the test process alive.
   server.unref();
   const close = () => {
     server.close();
@@ -129,7 +135,7 @@ export async function listening(server) {
   return { url: `http://127.0.0.1:${server.address().port}/`, close };
 }
 
-/** The text of a payment; some are refused, for three reasons. Its id is larger than what programs keep exactly. */
+/** A payment's JSON. Some are rejected, for three reasons. The ID exceeds the safe integer range. */
 export function payment(at) {
   const rest = {
     customer: 1000 + at,

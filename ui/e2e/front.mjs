@@ -1,4 +1,4 @@
-// Serves `dist` and hands everything else on to a node, for a node in which the interface is not built in.
+// Serves `dist` and proxies everything else to a node that has no embedded UI.
 import { existsSync, readFileSync } from "node:fs";
 import { createServer, request } from "node:http";
 import { extname, join, normalize } from "node:path";
@@ -13,7 +13,7 @@ const TYPES = {
 };
 const OF_NODE = /^\/(api|readyz|livez|metrics)(\/|$|\?)/;
 
-/** Starts it on a free port. */
+/** Starts the server on a free port. */
 export async function front(origin) {
   if (!existsSync(join(DIST, "index.html"))) throw new Error("there is no ui/dist: run `npm run build`");
   const server = createServer((asked, answer) => {
@@ -38,7 +38,7 @@ function handOn(origin, asked, answer) {
   const onward = request(new URL(asked.url, origin), options, (given) => {
     answer.writeHead(given.statusCode, given.headers);
     given.pipe(answer);
-    // A node that dies in the middle of its answer is seen to do so.
+    // Abort the response if the node dies partway through.
     given.on("close", () => given.complete || answer.destroy());
   });
   onward.on("error", () => answer.headersSent || answer.writeHead(502).end());

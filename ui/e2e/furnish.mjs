@@ -1,4 +1,4 @@
-// Something to see: the workflows of a shop, of which some cannot deliver, dead letters, versions, people, settings.
+// Seed data: a shop's workflows, some of them failing, plus dead letters, versions, users and settings.
 import { ask, PASSWORD } from "./browser.mjs";
 import { fleet, payment, refusingService, STOPPED, takingService } from "./fleet.mjs";
 
@@ -17,7 +17,7 @@ sinks:
   - { id: orders-file, name: Orders as lines of JSON, type: file, config: { filename: orders.ndjson } }
 `;
 
-/** Its sink was never there: nothing listens at that address. */
+/** Nothing listens at this sink's address. */
 const stalls = `workflow:
   id: invoices-to-a-service-that-is-away
   name: Invoices
@@ -43,7 +43,7 @@ const PEOPLE = [
   ["ines", "Administrator", "Inês Figueiredo", "ines@shop.example"],
 ];
 
-/** Sends messages as the outside does. */
+/** Sends messages like an external client. */
 export async function post(node, path, bodies) {
   for (const body of bodies) {
     const headers = { "Content-Type": "application/json" };
@@ -54,7 +54,7 @@ export async function post(node, path, bodies) {
 
 const numbered = (count) => Array.from({ length: count }, (_, number) => JSON.stringify({ number }));
 
-/** Waits until the node says of a workflow what is wanted. */
+/** Waits until a workflow's status satisfies a predicate. */
 export async function until(page, id, holds, patienceMs = 60_000) {
   const end = Date.now() + patienceMs;
   for (;;) {
@@ -88,7 +88,7 @@ async function fill(page, node) {
   return bundles;
 }
 
-/** Some changes, as people leave them behind. */
+/** Creates some version history. */
 async function change(page, bundle) {
   for (const [at, name] of ["Shipments of the shop", "Shipments"].entries()) {
     const workflow = { ...bundle.workflow, name: `${name} ${at}` };
@@ -96,7 +96,7 @@ async function change(page, bundle) {
   }
 }
 
-/** Fills the node that `page` is logged in at as its administrator. */
+/** Seeds the node where `page` is logged in as an administrator. */
 export async function furnish(page, node) {
   for (const [username, role, full_name, email] of PEOPLE)
     await ask(page, "POST", "/api/users", { username, password: PASSWORD, role, full_name, email });

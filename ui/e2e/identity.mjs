@@ -1,9 +1,9 @@
-// A provider of identities: the real one of npm, on this machine, with a form that takes any name.
+// A local OpenID Connect provider (`oidc-provider`) whose login form accepts any name.
 import { once } from "node:events";
 import { createServer } from "node:http";
 import Provider from "oidc-provider";
 
-/** Starts one for a node. `groups` says in which groups a name is. */
+/** Starts a provider for a node. `groups` maps each name to its groups. */
 export async function startProvider(node, groups) {
   const findAccount = (_, id) => ({
     accountId: id,

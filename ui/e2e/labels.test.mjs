@@ -1,4 +1,4 @@
-// Tags and favourites, lists that are narrowed by them, and what is done with many sinks at once.
+// Tags, favorites, list filters and bulk actions on sinks.
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { ask, launch, looks, open, setUp, visitor, WIDE } from "./browser.mjs";
@@ -44,7 +44,7 @@ const report = () => page.getByTestId("report");
 const tick = (at) => page.getByRole("checkbox", { name: `Select ${nameOf(at)}` }).click();
 const tagsOf = async (path) => (await ask(page, "GET", path)).tags ?? [];
 
-test("a workflow is tagged by keyboard, and its tag leads to all that bear it", async () => {
+test("tags a workflow by keyboard, and the tag links to a filtered list", async () => {
   await open(page, "/workflows/orders");
   await page.getByRole("button", { name: "Edit tags" }).press("Enter");
   const dialog = page.getByRole("dialog", { name: "Tags for orders" });
@@ -58,7 +58,7 @@ test("a workflow is tagged by keyboard, and its tag leads to all that bear it", 
   await row("orders").waitFor();
 });
 
-test("D16: several sinks are tagged at once; one that is tagged so already is skipped", async () => {
+test("D16: tags several sinks at once and skips those already tagged", async () => {
   await open(page, "/sinks");
   for (const names of [[1], [1, 2]]) {
     for (const at of names) await tick(at);
@@ -77,7 +77,7 @@ test("D16: several sinks are tagged at once; one that is tagged so already is sk
   assert.deepEqual(await tagsOf(`/api/sinks/${nameOf(2)}`), ["eu"]);
 });
 
-test("a favourite is kept, and a list is narrowed to it; what matches nothing can be cleared", async () => {
+test("saves favorites, filters by them and clears an empty filter", async () => {
   await open(page, "/sinks");
   const star = page.getByRole("button", { name: `Favorite: ${nameOf(3)}` });
   await star.press("Enter");
@@ -92,7 +92,7 @@ test("a favourite is kept, and a list is narrowed to it; what matches nothing ca
   assert.equal(await row(/sink-/).count(), COUNT);
 });
 
-test("sinks are chosen by their kind, workflows by whether they run", async () => {
+test("filters sinks by type and workflows by state", async () => {
   await open(page, "/sinks?type=stdout");
   await row(nameOf(0)).waitFor();
   assert.equal(await row(/sink-/).count(), 1);
@@ -100,13 +100,13 @@ test("sinks are chosen by their kind, workflows by whether they run", async () =
   await page.getByText("No results (1 total)").waitFor();
 });
 
-test("tags, stars and filters can be used by everybody, in every light and width", async () => {
+test("tags, favorites and filters are accessible in every theme and width", async () => {
   await open(page, "/sinks?tag=eu");
   assert.deepEqual(await looks(page), []);
   await page.setViewportSize(WIDE);
 });
 
-test("D16: all that match are deleted, except the one that a workflow uses", async () => {
+test("D16: deletes all matches except the one that a workflow uses", async () => {
   await open(page, "/sinks?search=sink");
   await page.getByRole("checkbox", { name: `Select all ${COUNT} on this page` }).click();
   await page.getByRole("button", { name: "Delete", exact: true }).click();

@@ -1,11 +1,11 @@
-// The live view of a workflow: what takes an edge, who holds it up, where one message went, and what has changed.
+// A workflow's live view: taps, errors, message traces and version changes.
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { ask, faults, launch, NARROW, open, overflow, setUp, THEMES, visitor, WIDE } from "./browser.mjs";
 import { post, until } from "./furnish.mjs";
 import { startNode } from "./node.mjs";
 
-/** Two sinks, of which nothing listens at the second. */
+/** Two sinks, the second of which is unreachable. */
 const orders = {
   workflow: {
     id: "orders",
@@ -47,7 +47,7 @@ after(async () => {
 const panel = () => page.getByTestId("panel");
 const rows = () => panel().getByRole("list", { name: "Messages, newest first" }).getByRole("button");
 
-test("a sink that refuses is named within two clicks from the dashboard", async () => {
+test("a failing sink is identified within two clicks from the dashboard", async () => {
   await post(node, "orders", ['{"order": 1}']);
   await open(page, "/");
   await page.getByTestId("sentence").getByRole("link", { name: "orders", exact: true }).click();
@@ -58,14 +58,14 @@ test("a sink that refuses is named within two clicks from the dashboard", async 
   await panel().getByText("Failing since").waitFor();
 });
 
-test("a message that is sent is seen on the edge that it takes, digit by digit (D13)", async () => {
+test("a live tap shows a message with its exact digits (D13)", async () => {
   await open(page, "/workflows/orders?edge=in-mark");
   await panel().getByText("Listening").waitFor();
   await post(node, "orders", ['{"order": 9007199254740993}']);
   await rows().filter({ hasText: "9007199254740993" }).waitFor();
 });
 
-test("rows hold still under the pointer, and the node sends only what fits the filter", async () => {
+test("tap rows pause on hover, and the filter is applied on the server", async () => {
   await open(page, "/workflows/orders?edge=in-mark&contains=keep");
   await panel().getByText("Listening").waitFor();
   await post(node, "orders", ['{"n": "keep-1"}', '{"n": "drop"}']);
@@ -78,7 +78,7 @@ test("rows hold still under the pointer, and the node sends only what fits the f
   assert.equal(await rows().count(), 2);
 });
 
-test("one click on a message shows its way from the beginning, and which sinks have it", async () => {
+test("clicking a message shows its full trace and delivery status", async () => {
   await open(page, "/workflows/orders?edge=mark-out");
   await panel().getByText("Listening").waitFor();
   await post(node, "orders", ['{"order": 7}']);
@@ -91,7 +91,7 @@ test("one click on a message shows its way from the beginning, and which sinks h
   await journey.locator('[data-sink="orders-http"][data-delivery="waits"]').waitFor();
 });
 
-test("what a version has changed is one click from the list of changes, and rolled back by two more", async () => {
+test("a version's diff is one click from the timeline, and rollback takes two more", async () => {
   const { etag, ...document } = await ask(page, "GET", "/api/workflows/orders");
   await page.evaluate(
     async ([etag, document]) => {
@@ -109,7 +109,7 @@ test("what a version has changed is one click from the list of changes, and roll
   await page.getByText("Rolled back to v1").waitFor();
 });
 
-test("nothing that axe finds, light and dark, wide and narrow; narrow shows a table, and can stop", async () => {
+test("the live view passes axe in every theme and width; the narrow layout has a table and can stop the workflow", async () => {
   const wrong = [];
   for (const colorScheme of THEMES) {
     await page.emulateMedia({ colorScheme });
@@ -130,7 +130,7 @@ test("nothing that axe finds, light and dark, wide and narrow; narrow shows a ta
   await until(page, "orders", (status) => status.state === "stopped");
 });
 
-test("a node that is gone is said, with the age of what is shown", async () => {
+test("reports a lost node and the age of the data", async () => {
   await open(page, "/workflows/orders");
   await node.stop();
   await page.getByTestId("lost").waitFor();

@@ -1,4 +1,4 @@
-// Messages that a workflow keeps: found by time and by text, opened, and sent again.
+// Retained messages: searching by time and text, opening and resending.
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -44,7 +44,7 @@ const delivered = (count) => until(page, "kept", (status) => status.sinks[0]?.de
 const button = (name) => page.getByRole("button", { name, exact: true });
 const field = (name) => page.getByLabel(name, { exact: true });
 
-/** Waits until these are listed, and no others. */
+/** Waits until exactly these messages are listed. */
 function listed(...cities) {
   return page.waitForFunction((wanted) => {
     const said = document.querySelector('section[aria-label="Messages"] table')?.textContent ?? "";
@@ -52,7 +52,7 @@ function listed(...cities) {
   }, cities.join());
 }
 
-test("they are found by time and by text, and the address holds both", async () => {
+test("filters messages by time and text, and keeps both in the URL", async () => {
   await open(page, "/workflows/kept?tab=messages");
   await listed("Lima", "Oslo", "Bonn");
   await field("From").fill("last night");
@@ -74,7 +74,7 @@ test("they are found by time and by text, and the address holds both", async () 
   assert.deepEqual(await looks(page), []);
 });
 
-test("those of a time are sent again, and no others", async () => {
+test("resends only the messages in the time range", async () => {
   await open(page, `/workflows/kept?tab=messages&until=${Date.parse(middle)}`);
   await listed("Oslo", "Bonn");
   await button("Resend messages").click();
@@ -85,7 +85,7 @@ test("those of a time are sent again, and no others", async () => {
   assert.deepEqual(lines.match(/Bonn|Oslo|Lima/g), ["Bonn", "Oslo", "Lima", "Bonn", "Oslo"]);
 });
 
-test("older ones than those that are listed are sent again too, back to the time that was asked for", async () => {
+test("resends unlisted older messages, back to the start of the time range", async () => {
   await page.waitForTimeout(20);
   const since = Date.now();
   const many = Array.from({ length: 120 }, (_, at) => `{"number":${at}}`);
@@ -104,7 +104,7 @@ test("older ones than those that are listed are sent again too, back to the time
   assert.deepEqual(lines.slice(125), many);
 });
 
-test("with a text those that have it are sent, also after a request that got no answer", async () => {
+test("resends only the messages that match the text, even after a failed request", async () => {
   await open(page, "/workflows/kept?tab=messages&contains=Lima");
   await listed("Lima");
   await page.route("**/send-again", (route) => route.abort(), { times: 1 });
@@ -118,7 +118,7 @@ test("with a text those that have it are sent, also after a request that got no 
   assert.match(readFileSync(join(node.directory, "lines.ndjson"), "utf8"), /"Lima"}\n$/);
 });
 
-test("numbers of one node are not sent once another has the workflow", async () => {
+test("does not resend after the workflow moves to another node", async () => {
   const status = await ask(page, "GET", "/api/workflows/kept/status");
   const streams = [];
   await page.route("**/api/events?*", (route) => void streams.push(route));

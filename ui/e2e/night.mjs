@@ -1,4 +1,4 @@
-// A night in which a sink goes away, a node is killed and comes back, and another one is killed for good, with a book of all that.
+// A recorded incident scenario: a sink outage, a node restart and a permanent node loss.
 import { createServer } from "node:http";
 import { text } from "node:stream/consumers";
 import { ask } from "./browser.mjs";
@@ -6,10 +6,10 @@ import { post, until } from "./furnish.mjs";
 
 const IDS = ["invoices", "orders", "parcels"];
 
-/** So many messages of each workflow come before anything happens. */
+/** Messages sent to each workflow before the first incident. */
 const BEFORE = 5;
 
-/** What its sink is called by people. */
+/** The display name of a workflow's sink. */
 export const nameOf = (id) => `Service for ${id}`;
 
 const bundle = (id, url, worker) => ({
@@ -27,7 +27,7 @@ const bundle = (id, url, worker) => ({
   sinks: [{ id: `${id}-out`, name: nameOf(id), type: "http", config: { url } }],
 });
 
-/** A service that keeps what it gets. It can be closed, and opened again where it was. */
+/** A service that records its input, and can be stopped and restarted on the same port. */
 async function service() {
   const taken = [];
   const make = () =>
@@ -37,7 +37,7 @@ async function service() {
     });
   const listen = async (server, port) => {
     await new Promise((resolve) => server.listen(port, "127.0.0.1", resolve));
-    // A test that has ended does not wait for it.
+    // Do not keep the test process alive.
     server.unref();
   };
   let server = make();
@@ -57,7 +57,7 @@ async function service() {
   };
 }
 
-/** Sends a message as senders do: one that was refused since nobody has the workflow is sent again. */
+/** Sends a message like a real client, retrying while the workflow has no owner. */
 const insist = (node, path, message) =>
   comes(`${path} takes a message`, () =>
     post(node, path, [JSON.stringify(message)]).then(
@@ -68,7 +68,7 @@ const insist = (node, path, message) =>
     ),
   );
 
-/** Waits until `holds`, which may ask somebody. */
+/** Waits until `holds` returns true. It may be asynchronous. */
 async function comes(what, holds) {
   const end = Date.now() + 45_000;
   for (;;) {
@@ -79,10 +79,7 @@ async function comes(what, holds) {
   }
 }
 
-/**
- * Lets a workflow run on each node. The node of the first one is chosen by the cluster, which may choose another one later;
- * those of the others are named.
- */
+/** Runs one workflow on each node. The cluster assigns the first and may move it; the others are pinned. */
 async function begin(page, services) {
   const start = async (id, worker = {}) => {
     services[id] = await service();
@@ -98,9 +95,9 @@ async function begin(page, services) {
   return [goes, ...rest.map(({ name }) => name)];
 }
 
-/** Lives through it, logged in as `page` is. Tells what its own clock and counts say. */
+/** Runs the scenario with `page`'s session, and returns the times and counts that it recorded. */
 export async function night(page, cluster) {
-  // A node that is gone is told of after a minute, which is long in a night of half a minute.
+  // The default one-minute alert delay is longer than the whole scenario.
   await ask(page, "PUT", "/api/settings/alert_rules", { value: { node_gone: { after: "2s" } } });
   const services = {};
   const [goes, returns, stays] = await begin(page, services);
@@ -145,7 +142,7 @@ export async function night(page, cluster) {
   takeover.untilMs = Date.now();
   await send(moved, 6);
   await delivered(moved);
-  // A node notes what has happened every few seconds; whoever comes in the morning comes later than that.
+  // Nodes record events every few seconds, so wait for the last one.
   await comes("a takeover that is told", async () => {
     const { data } = await ask(page, "GET", "/api/timeline");
     const kinds = data.map(({ kind }) => kind);

@@ -1,4 +1,4 @@
-// A node of its own for a test: started in an empty directory, on a free port, ended with the test.
+// A dedicated node for a test, in an empty directory on a free port.
 import { cpSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -6,7 +6,9 @@ import { pagesOf, run } from "./process.mjs";
 
 const LINK = /http:\/\/([^\s/]+)\/setup#(\S+)/;
 
-/** Starts the node that `HERMOD_BIN` names. `workflows` are documents by file name, `flags` are told it beside the usual ones. */
+/**
+ * Starts the binary at `HERMOD_BIN`. `workflows` are documents by file name, and `flags` are extra arguments.
+ */
 export async function startNode({ workflows = {}, flags = [] } = {}) {
   const directory = mkdtempSync(join(tmpdir(), "hermod-e2e-"));
   mkdirSync(join(directory, "workflows"));
@@ -25,7 +27,7 @@ export async function startNode({ workflows = {}, flags = [] } = {}) {
     const pages = await pagesOf(origin);
     return {
       origin,
-      /** Where the pages are. */
+      /** The URL of the UI. */
       url: pages.url,
       token,
       directory,
@@ -33,7 +35,7 @@ export async function startNode({ workflows = {}, flags = [] } = {}) {
         return node.pid;
       },
       log: () => node.said(),
-      /** Kills it, and starts it again where it was. */
+      /** Kills the node and restarts it in place. */
       async die() {
         await node.kill();
         const again = options.map((option) =>

@@ -1,4 +1,4 @@
-// Somebody on call opens the link of an alert on a phone, and reads what is the matter.
+// An on-call engineer opens an alert's link on a phone and finds the cause.
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { launch, looks, NARROW, setUp, visitor } from "./browser.mjs";
@@ -20,12 +20,12 @@ after(async () => {
   await node?.stop();
 });
 
-test("from an alert's link to the sink that is away: at most 2 interactions", async () => {
+test("an alert's link leads to the unreachable sink in at most 2 interactions", async () => {
   const count = await causeOfStall(phone, links);
   assert.ok(count <= 2, `${count} interactions`);
 });
 
-test("from an alert's link to the sink that refuses: at most 2 interactions, and one click to its dead letters", async () => {
+test("an alert's link leads to the rejecting sink in at most 2 interactions, and to its dead letters in one click", async () => {
   const count = await causeOfLetters(phone, links);
   assert.ok(count <= 2, `${count} interactions`);
   assert.deepEqual(await looks(phone), []);

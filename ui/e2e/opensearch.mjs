@@ -1,4 +1,4 @@
-// An OpenSearch of a test's own: on free ports, in a temporary folder, gone with the test. As the Rust tests start it.
+// A dedicated OpenSearch server on free ports in a temporary directory, started as in the Rust tests.
 import { execFileSync, spawn } from "node:child_process";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -6,13 +6,13 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { freePort } from "./postgres.mjs";
 
-/** So long it may take to start. */
+/** Startup timeout. */
 const PATIENCE_MS = 120_000;
 
-/** Little memory, and a start that does not wait for the best code. */
+/** A small heap and JVM options for fast startup. */
 const JAVA = ["-Xms128m", "-Xmx384m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Xlog:disable"];
 
-/** Starts a server without encryption and users; the project's script installs it at the first call. */
+/** Starts a server without TLS or authentication. The project's script installs it on first use. */
 export async function startOpenSearch() {
   const script = fileURLToPath(new URL("../../scripts/opensearch", import.meta.url));
   const installed = execFileSync(script, { encoding: "utf8" }).trim();
@@ -23,7 +23,7 @@ export async function startOpenSearch() {
     "transport.port": await freePort(),
     "network.host": "127.0.0.1",
     "discovery.type": "single-node",
-    // How full the machine's disk is says nothing here.
+    // The host's disk usage is irrelevant here.
     "cluster.routing.allocation.disk.threshold_enabled": false,
   };
   const program = [`-XX:SharedArchiveFile=${installed}/classes.jsa`, "-cp", `${installed}/libs/*`, "Server"];
@@ -52,7 +52,7 @@ export async function startOpenSearch() {
   return {
     url,
     stop,
-    /** Searches an index for a word, and returns the documents that have it; none where there is no such index. */
+    /** Returns the documents in an index that contain a word, or none if the index does not exist. */
     async find(index, word) {
       await fetch(`${url}/${index}/_refresh`, { method: "POST" });
       const answer = await fetch(`${url}/${index}/_search?q=${encodeURIComponent(word)}`);

@@ -1,6 +1,6 @@
 /**
- * Does at a page what a person does, and counts it as `make bench-ui` tells it: a click, a scroll to find something, a field
- * focused, a field typed in, a key.
+ * Performs and counts user interactions as `make bench-ui` defines them: a click, a scroll to an element,
+ * focusing a field, typing in a field, or a key press.
  */
 export function person(page) {
   let done = 0;
@@ -18,7 +18,7 @@ export function person(page) {
       if (!(await isInView(what))) done += 1;
       await counted(what.click());
     },
-    /** Reads something on the page, once it is there; scrolls to it where it is out of view. */
+    /** Waits for an element, and scrolls to it if it is out of view. */
     async read(what) {
       await what.waitFor();
       if (await isInView(what)) return;

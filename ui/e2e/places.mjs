@@ -1,4 +1,4 @@
-// Every page, and everything that opens on one: a dialog, a menu, a panel, a list. What is new gets a line here.
+// Every page, dialog, menu, panel and dropdown. Add a line here for each new one.
 import { readFileSync } from "node:fs";
 import { PASSWORD } from "./browser.mjs";
 
@@ -17,7 +17,7 @@ const tick = (name) => async (page) => {
 const list = (label) => async (page) => {
   await page.getByRole("combobox", { name: label }).first().click();
 };
-/** Something has opened, and is looked at alone: the page behind it has a line of its own. */
+/** Checks only the element that opened. The page behind it has its own entry. */
 const shown = (role) =>
   Object.assign((page) => page.getByRole(role).first().waitFor(), { within: `[role=${role}]` });
 const dialog = shown("dialog");
@@ -31,10 +31,10 @@ const setUpFactor = async (page) => {
   await section.getByRole("img").waitFor();
 };
 
-/** For those who are not logged in. */
+/** Logged-out pages. */
 export const OUTSIDE = ["/login", "/setup"];
 
-/** Each with what is done there, one after another. `letter` is a dead letter of `payments`: `NODE/NUMBER`. */
+/** Each page with its steps, in order. `letter` is a dead letter of `payments`, as `NODE/NUMBER`. */
 export const placesOf = ({ letter }) =>
   all(letter).map(([path, ...steps]) => ({
     path,
@@ -149,14 +149,14 @@ const all = (letter) => [
   ["/profile", button("Log out everywhere"), dialog],
 ];
 
-/** Addresses that the interface has, as its router writes them: `/workflows/$id`. */
+/** The UI's route patterns, such as `/workflows/$id`. */
 export function routes() {
   const router = readFileSync(new URL("../src/app/router.tsx", import.meta.url), "utf8");
   const found = router.matchAll(/(?:path: |Route\()"(\/[^"]*)"/g);
   return [...new Set([...found].map(([, path]) => path))];
 }
 
-/** Whether a route leads to an address. */
+/** Whether a route matches a URL. */
 export function leadsTo(route, address) {
   const pattern = route.replaceAll(/\$\w+/g, "(?!-new)[^/]+");
   return new RegExp(`^${pattern}$`).test(address.split("?")[0]);

@@ -1,21 +1,21 @@
-// A PostgreSQL server of a test's own: on a free port, in a temporary folder, gone with the test. As the Rust tests start it.
+// A dedicated PostgreSQL server on a free port in a temporary directory, started as in the Rust tests.
 import { spawn, spawnSync } from "node:child_process";
 import { appendFileSync, chownSync, existsSync, mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 
-/** So long it may take to start. */
+/** Startup timeout. */
 const PATIENCE_MS = 60_000;
 const DEBIAN = "/usr/lib/postgresql";
 
-/** The folder of the newest server that is installed; empty where `PATH` has to know. */
+/** The directory of the newest installed server, or empty to use `PATH`. */
 function programs() {
   const versions = existsSync(DEBIAN) ? readdirSync(DEBIAN).map(Number).filter(Boolean) : [];
   return versions.length === 0 ? "" : join(DEBIAN, String(Math.max(...versions)), "bin");
 }
 
-/** The server refuses to run as root, and runs as its own user then. */
+/** PostgreSQL refuses to run as root, so use its own user in that case. */
 function owner() {
   if (process.getuid() !== 0) return {};
   const id = (flag) => Number(spawnSync("id", [flag, "postgres"], { encoding: "utf8" }).stdout);
@@ -31,7 +31,10 @@ export function freePort() {
   });
 }
 
-/** Starts a server with user and database `postgres`, without a password. `settings` are lines of `postgresql.conf`. */
+/**
+ * Starts a server with user and database `postgres` and no password. `settings` are `postgresql.conf`
+ * entries.
+ */
 export async function startPostgres(settings = { wal_level: "logical" }) {
   const bin = programs();
   const user = owner();
@@ -62,7 +65,7 @@ export async function startPostgres(settings = { wal_level: "logical" }) {
       },
     );
   const stop = async () => {
-    // Its immediate end, which gives back what it holds of the system.
+    // Immediate shutdown, which still releases system resources.
     server.kill("SIGQUIT");
     await ended;
     rmSync(folder, { recursive: true, force: true });
@@ -79,7 +82,7 @@ export async function startPostgres(settings = { wal_level: "logical" }) {
     port,
     url,
     stop,
-    /** Runs SQL and returns its rows, columns parted by `|`. */
+    /** Runs SQL and returns the rows, with columns separated by `|`. */
     sql(text, database) {
       const answer = ask(text, database);
       if (answer.status !== 0) throw new Error(`psql: ${answer.stderr}`);

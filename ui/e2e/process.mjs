@@ -1,11 +1,11 @@
-// The process of a node: what it says, and its end.
+// Runs a node process and captures its output.
 import { spawn } from "node:child_process";
 import { front } from "./front.mjs";
 
-/** So long a node may take for anything before a test gives up. */
+/** Timeout for any node operation. */
 const PATIENCE_MS = 30_000;
 
-/** The binary to test against. */
+/** The binary under test. */
 export function binary() {
   const path = process.env.HERMOD_BIN;
   if (!path) throw new Error("HERMOD_BIN has to name the hermod binary to test against");
@@ -23,7 +23,7 @@ export function run(directory, options) {
   return {
     pid: node.pid,
     said: () => said,
-    /** Waits until `look` finds something; fails with what the node has said. */
+    /** Waits until `look` returns a value. On timeout, fails with the node's output. */
     async until(what, look) {
       const deadline = Date.now() + PATIENCE_MS;
       while (Date.now() < deadline && failure === undefined && node.exitCode === null) {
@@ -48,9 +48,9 @@ export function run(directory, options) {
 }
 
 /**
- * Where the pages of a node are: with `E2E_URL` there (a development server that hands `/api` on to the node, which then
- * listens on `E2E_PORT`); at the node itself, if the interface is built in; else, or with `E2E_DIST` there, a small server in
- * front of it serves `dist`.
+ * Where the UI is served: at `E2E_URL` if set (a development server that proxies `/api` to the node on
+ * `E2E_PORT`); by the node if the UI is embedded; otherwise, or if `E2E_DIST` is set, by a small proxy that
+ * serves `dist`.
  */
 export async function pagesOf(origin) {
   const itself = { url: process.env.E2E_URL ?? origin, close: () => undefined };

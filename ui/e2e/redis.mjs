@@ -1,4 +1,4 @@
-// A Redis server of a test's own: on a free port, in a temporary folder, gone with the test.
+// A dedicated Redis server on a free port in a temporary directory.
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { mkdtempSync, rmSync } from "node:fs";
@@ -6,7 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { freePort } from "./postgres.mjs";
 
-/** Starts one that lets everybody in. */
+/** Starts a server without authentication. */
 export async function startRedis() {
   const folder = mkdtempSync(join(tmpdir(), "hermod-redis-"));
   const port = await freePort();

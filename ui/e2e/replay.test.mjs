@@ -1,4 +1,4 @@
-// Thousands of dead letters of one cause: corrected together and delivered, each interaction counted.
+// Transforms and replays thousands of dead letters with one cause, counting interactions.
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { launch, looks, open, setUp, visitor, WIDE } from "./browser.mjs";
@@ -22,7 +22,7 @@ after(async () => {
   service?.close();
 });
 
-test("by keyboard a value is replaced in the examples, and a program of one's own stays", async () => {
+test("replaces a value by keyboard and keeps the handwritten program", async () => {
   await open(page, "/dead-letters");
   await page.getByRole("button", { name: /^Replay: .*422/ }).press("Enter");
   const dialog = page.getByRole("dialog");
@@ -41,7 +41,7 @@ test("by keyboard a value is replaced in the examples, and a program of one's ow
   assert.equal(service.taken.length, 0);
 });
 
-test(`${COUNT} dead letters are corrected and have arrived after at most 8 interactions`, async () => {
+test(`${COUNT} dead letters are transformed and delivered in at most 8 interactions`, async () => {
   const count = await correctAll(page);
   await becomes(node, () => service.taken.toSorted((a, b) => a.id - b.id), corrected(COUNT));
   assert.ok(count <= 8, `${count} interactions`);

@@ -1,10 +1,12 @@
-// What each role finds in the navigation, and what it is told where it may not go.
+// Each role's navigation and access errors.
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { addPerson, ask, launch, logIn, open, setUp, settled, visitor } from "./browser.mjs";
 import { startNode } from "./node.mjs";
 
-/** What has to be allowed for a page to be listed. Written here anew: a slip in the interface must not repeat itself. */
+/**
+ * The operation required for each page. Duplicated here on purpose, so that a mistake in the UI is caught.
+ */
 const NEEDED = {
   Dashboard: "listWorkflows",
   Workflows: "listWorkflows",
@@ -45,7 +47,7 @@ async function loggedIn(name) {
 
 const ROLES = ["Viewer", "Editor", "Administrator"];
 
-/** What the document of the API says of operations: the least role that may use each. */
+/** The minimum role of each operation, from the OpenAPI document. */
 async function leastRoles(page) {
   const { paths } = await ask(page, "GET", "/api/openapi.json");
   const operations = Object.values(paths).flatMap((path) => Object.values(path));
@@ -57,7 +59,7 @@ for (const [name, role] of [
   ["edda", "Editor"],
   ["vera", "Viewer"],
 ]) {
-  test(`the role ${role} may use exactly the operations that are for it, and is refused all others`, async () => {
+  test(`the ${role} role can use exactly its permitted operations`, async () => {
     const page = await loggedIn(name);
     const { capabilities, csrf_token } = await ask(page, "GET", "/api/me");
     const least = await leastRoles(page);
@@ -84,7 +86,7 @@ for (const [name, role] of [
     await page.context().close();
   });
 
-  test(`the navigation of the role ${role} is exactly what its capabilities allow`, async () => {
+  test(`the ${role} role's navigation matches its capabilities`, async () => {
     const page = await loggedIn(name);
     const { capabilities } = await ask(page, "GET", "/api/me");
     const expected = Object.keys(NEEDED).filter((label) => capabilities.includes(NEEDED[label]));
@@ -95,7 +97,7 @@ for (const [name, role] of [
   });
 }
 
-test("who opens the address of a page that they may not see is told the role", async () => {
+test("a forbidden page shows the required role", async () => {
   const page = await loggedIn("vera");
   for (const path of ["/people", "/settings"]) {
     await open(page, path);
@@ -104,7 +106,7 @@ test("who opens the address of a page that they may not see is told the role", a
   await page.context().close();
 });
 
-test("every address of the navigation leads to a page", async () => {
+test("every navigation link leads to a page", async () => {
   const links = admin.getByRole("navigation").getByRole("link");
   const found = await links.evaluateAll((all) => all.map((link) => link.getAttribute("href")));
   const missing = [];
@@ -112,7 +114,7 @@ test("every address of the navigation leads to a page", async () => {
   assert.deepEqual(missing, []);
 });
 
-test("a viewer is told on an empty dashboard who makes the first workflow", async () => {
+test("an empty dashboard tells a Viewer who can create workflows", async () => {
   const page = await loggedIn("vera");
   await settled(page);
   await page.getByText("Ask a user with the Editor role to create one.").waitFor();

@@ -1,4 +1,4 @@
-// Schemas: a workflow's Data Governance, and those that are registered.
+// The schema registry and a workflow's data governance settings.
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { ask, launch, looks, open, setUp, visitor } from "./browser.mjs";
@@ -23,7 +23,7 @@ const dialog = () => page.getByRole("dialog");
 const order = (...fields) =>
   JSON.stringify({ type: "record", name: "Order", fields: fields.map((name) => ({ name, type: "string" })) });
 
-test("a schema is registered, and a version that breaks its promise is refused with the field", async () => {
+test("registers a schema and rejects an incompatible version, naming the field", async () => {
   await open(page, "/schemas");
   await button("Create schema").first().click();
   await dialog().getByLabel("Name").fill("order");
@@ -42,7 +42,7 @@ test("a schema is registered, and a version that breaks its promise is refused w
   assert.deepEqual(await looks(page), []);
 });
 
-test("what does not fit a workflow's schema is a dead letter that says why", async () => {
+test("a schema violation becomes a dead letter with the reason", async () => {
   await ask(page, "POST", "/api/workflows/import", {
     workflow: {
       id: "governed",

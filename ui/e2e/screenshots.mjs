@@ -1,5 +1,5 @@
-// Writes every page and all that opens on one, light and dark, 1440 and 390 wide, to a directory: `npm run screenshots -- DIRECTORY`.
-// A second argument leaves only pages whose address matches it: `npm run screenshots -- DIRECTORY '^/(alerts|settings)'`.
+// Saves screenshots of every page, dialog and menu in both themes at 1440 and 390 px: `npm run screenshots --
+// DIRECTORY`. A second argument filters by path: `npm run screenshots -- DIRECTORY '^/(alerts|settings)'`.
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { NARROW, THEMES, WIDE, ask, launch, open, setUp, still, visitor } from "./browser.mjs";
@@ -21,13 +21,13 @@ async function shoot(page, { path, open: act }, name) {
   await page.setViewportSize(WIDE);
   await open(page, path);
   await act?.(page);
-  // A rate takes some seconds to be known.
+  // Rates take a few seconds to appear.
   await page.waitForTimeout(1_500);
   for (const colorScheme of THEMES) {
     await page.emulateMedia({ colorScheme });
     for (const viewport of [WIDE, NARROW]) {
       await page.setViewportSize(viewport);
-      // The head of a page that was scrolled would stand in the middle of the picture.
+      // On a scrolled page, the sticky header would appear mid-screenshot.
       await page.evaluate(() => window.scrollTo(0, 0));
       await page.waitForTimeout(250);
       await page.evaluate(still);
@@ -37,7 +37,7 @@ async function shoot(page, { path, open: act }, name) {
   }
 }
 
-/** What a place is called: its address, and a number where others begin alike. */
+/** A screenshot's file name: an index and the path. */
 const nameOf = ({ path }, at) => `${String(at).padStart(2, "0")}${path.replaceAll(/[^A-Za-z0-9]+/g, "-")}`;
 
 try {

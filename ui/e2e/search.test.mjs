@@ -1,4 +1,4 @@
-// The changes of a PostgreSQL table in a search index: real servers on both sides, each interaction counted.
+// PostgreSQL CDC into a search index, with real servers on both sides and interaction counts.
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { launch, setUp, visitor } from "./browser.mjs";
@@ -24,7 +24,7 @@ after(async () => {
   await server?.stop();
 });
 
-test("from an empty list to a changed row in the search index: at most 25 interactions", async () => {
+test("replicates a changed row to a search index in at most 25 interactions", async () => {
   const count = await toSearch(page, server.url(), search.url);
   await found(search, "parcels", "Bonn", [{ id: 1, city: "Bonn" }]);
   server.sql("UPDATE parcels SET city = 'Ulm' WHERE id = 1; DELETE FROM parcels WHERE id = 2");

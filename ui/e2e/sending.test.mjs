@@ -1,4 +1,4 @@
-// Each source that is pushed to takes a test message, whatever it speaks.
+// Every type of push source accepts a test message.
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -21,7 +21,7 @@ before(async () => {
 });
 after(() => browser?.close());
 
-/** A node with a workflow that has all of them, and its page. */
+/** Starts a node with a workflow that uses all of them, and opens its page. */
 async function running(t, flags) {
   const node = await startNode({ flags });
   t.after(() => node.stop());
@@ -45,7 +45,7 @@ async function running(t, flags) {
   return { node, page, at, send };
 }
 
-test("a workflow with a webhook, GraphQL and gRPC is sent a message at each; a wrong key ends no session", async (t) => {
+test("sends test messages to webhook, GraphQL and gRPC sources; a wrong key does not end the session", async (t) => {
   const { node, page, at, send } = await running(t, []);
   await at("calls").getByText("This node has no gRPC listener").waitFor();
   await send("calls");
@@ -65,7 +65,7 @@ test("a workflow with a webhook, GraphQL and gRPC is sent a message at each; a w
   await page.getByTestId("accepted").locator("[data-end=delivered]").waitFor();
 });
 
-test("where senders have an address of their own it is the one that is shown, and test messages arrive", async (t) => {
+test("shows a dedicated ingress address and delivers test messages to it", async (t) => {
   const { node, at, send } = await running(t, ["--ingress-listen=127.0.0.1:0"]);
   for (const id of ["hook", "graph"]) {
     await send(id);
@@ -76,7 +76,7 @@ test("where senders have an address of their own it is the one that is shown, an
   assert.equal((await fetch(shown, { method: "POST", body: "{}" })).status, 200);
 });
 
-test("where the node does not say the address, the page says that and guesses none", async (t) => {
+test("shows an error instead of guessing when the address is unavailable", async (t) => {
   const { node, page, at } = await running(t, []);
   const problem = { status: 500, detail: "the address is not known", code: "HMD-0001" };
   await page.route("**/api/sources/*/address", (route) => route.fulfill({ status: 500, json: problem }));

@@ -1,4 +1,4 @@
-// Setting up, logging in and out, and coming back to where one wanted to be.
+// Setup, login, logout and returning to the requested page.
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { PASSWORD, launch, logIn, setUp, settled, visitor } from "./browser.mjs";
@@ -17,36 +17,36 @@ after(async () => {
 
 const path = () => new URL(page.url()).pathname + new URL(page.url()).search;
 
-test("before there is an administrator every address leads to the setup", async () => {
+test("redirects to setup until an administrator exists", async () => {
   await page.goto("/");
   await page.getByRole("heading", { name: "Create the first administrator" }).waitFor();
   assert.equal(path(), "/setup");
 });
 
-test("the link that the node has printed makes the first administrator and shows the dashboard", async () => {
+test("the setup link creates the first administrator and opens the dashboard", async () => {
   await setUp(page, node);
   assert.equal(path(), "/");
 });
 
-test("D21: no tour and no question stand before the first page", async () => {
+test("D21: no tour or prompt precedes the first page", async () => {
   await settled(page);
   assert.equal(await page.getByRole("dialog").count(), 0);
 });
 
-test("D11: a stranger is told neither paths nor traces", async () => {
+test("D11: unauthenticated responses contain no paths or stack traces", async () => {
   for (const asked of ["/api/workflows", "/api/nothing", "/api/webhooks/nothing"]) {
     const said = await (await fetch(node.origin + asked)).text();
     assert.doesNotMatch(said, /\.rs\b|panicked|backtrace|\/(home|root|tmp|var)\//, asked);
   }
 });
 
-test("the dashboard of an empty node leads to the first workflow", async () => {
+test("an empty dashboard links to workflow creation", async () => {
   await settled(page);
   const link = page.getByRole("link", { name: "Create your first workflow" });
   assert.equal(await link.getAttribute("href"), "/workflows");
 });
 
-test("the link is good for once", async () => {
+test("the setup link works only once", async () => {
   const other = await visitor(browser, node);
   await other.goto(`/setup#${node.token}`);
   await other.getByLabel("Password", { exact: false }).first().fill(PASSWORD);
@@ -55,7 +55,7 @@ test("the link is good for once", async () => {
   await other.context().close();
 });
 
-test("who logs out is asked to log in, and comes back to the address that was wanted", async () => {
+test("logging in returns to the requested URL", async () => {
   await page.getByRole("button", { name: /^admin/ }).click();
   await page.getByRole("button", { name: "Log out", exact: true }).click();
   await page.getByRole("heading", { name: "Log in" }).waitFor();
@@ -66,7 +66,7 @@ test("who logs out is asked to log in, and comes back to the address that was wa
   assert.equal(path(), "/people?search=adm");
 });
 
-test("a wrong password is refused on the page, without a word about which part was wrong", async () => {
+test("a failed login does not reveal which credential was wrong", async () => {
   const other = await visitor(browser, node);
   await other.goto("/login");
   await logIn(other, "admin", "something else entirely");
@@ -75,7 +75,7 @@ test("a wrong password is refused on the page, without a word about which part w
   await other.context().close();
 });
 
-test("an address of elsewhere is not gone to after the login", async () => {
+test("login does not redirect to another origin", async () => {
   const other = await visitor(browser, node);
   await other.goto("/login?to=//example.org/");
   await logIn(other, "admin");

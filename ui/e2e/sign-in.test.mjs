@@ -1,4 +1,4 @@
-// Signing in with a second factor, and through a provider of identities.
+// Two-factor authentication and single sign-on.
 import assert from "node:assert/strict";
 import { Buffer } from "node:buffer";
 import { createHmac } from "node:crypto";
@@ -21,7 +21,7 @@ after(async () => {
   provider?.close();
 });
 
-/** The code of a secret in base32, as an app makes it (RFC 6238). */
+/** The TOTP code for a base32 secret (RFC 6238). */
 function codeOf(secret, step) {
   const bits = [...secret].map((c) =>
     "ABCDEFGHIJKLMNOPQRSTUVWXYZ234567".indexOf(c).toString(2).padStart(5, "0"),
@@ -40,7 +40,7 @@ function codeOf(secret, step) {
 }
 const step = () => Math.floor(Date.now() / 30_000);
 
-test("with a second factor a password alone lets nobody in", async () => {
+test("two-factor authentication requires a code in addition to the password", async () => {
   await open(page, "/profile");
   const section = page.getByRole("region", { name: "Two-factor authentication" });
   await section.getByLabel("Confirm your password").fill(PASSWORD);
@@ -56,7 +56,7 @@ test("with a second factor a password alone lets nobody in", async () => {
   await other.goto("/login");
   await logIn(other, "admin");
   const code = other.getByRole("textbox", { name: "Authentication code" });
-  // A code is good for once, so this is the next one, which a clock may be ahead by.
+  // A code works only once, so use the next one, which clock skew allows.
   await code.fill(codeOf(secret, first));
   await other.getByRole("button", { name: "Log in", exact: true }).click();
   await other.getByText("was used before").first().waitFor();
@@ -73,7 +73,7 @@ test("with a second factor a password alone lets nobody in", async () => {
   await again.context().close();
 });
 
-/** Signs in through the provider under a name. */
+/** Logs in through the provider with a name. */
 async function through(name) {
   const visitorPage = await visitor(browser, node);
   await visitorPage.goto("/login?to=%2Fworkflows");
@@ -85,7 +85,7 @@ async function through(name) {
   return visitorPage;
 }
 
-test("who is in a group of the provider is let in with its role, and comes to the page that was wanted", async () => {
+test("single sign-on maps a group to its role and returns to the requested page", async () => {
   await ask(page, "PUT", "/api/settings/oidc", { value: provider.setting });
   const shown = await ask(page, "GET", "/api/settings/oidc");
   assert.deepEqual(shown.value.client_secret, { $secret: "set" });
@@ -96,7 +96,7 @@ test("who is in a group of the provider is let in with its role, and comes to th
   await ann.context().close();
 });
 
-test("who is in none, and who has another's name, is told so", async () => {
+test("single sign-on rejects users without a mapped group or with a conflicting name", async () => {
   const stranger = await through("Mallory");
   await stranger.getByText("none of your groups has a role here").waitFor();
   await stranger.context().close();

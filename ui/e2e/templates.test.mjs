@@ -1,4 +1,4 @@
-// The gallery: each template asks for what its ends need, and those that are tried with real servers carry messages.
+// Templates ask for all required settings, and deliver messages against real servers.
 import assert from "node:assert/strict";
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { createServer } from "node:http";
@@ -48,7 +48,7 @@ async function inRedis(side) {
   await field(side, "stream").fill("posted");
 }
 
-/** Starts it, whether or not there is something to know before. */
+/** Starts the workflow, dismissing any warnings. */
 async function start(id) {
   await button("Validate and start").click();
   const heading = page.getByRole("heading", { name: id, level: 1 });
@@ -57,13 +57,13 @@ async function start(id) {
   await heading.waitFor();
 }
 
-/** Waits until a workflow has delivered so many, and returns a field of the rows of its table. */
+/** Waits until a workflow has delivered `count` messages, and returns one field of its table's rows. */
 async function arrived(id, count, name) {
   await until(page, id, (status) => status.sinks[0]?.delivered === count);
   return server.sql(`SELECT data->>'${name}' FROM ${id.replaceAll("-", "_")} ORDER BY 1`).trim();
 }
 
-/** Waits until a file of a template has a line, and returns what it has. */
+/** Waits until a template's output file has a line, and returns its content. */
 async function written(name) {
   const path = join(node.directory, "data", `${name}.ndjson`);
   for (let looks = 0; looks < 100; looks += 1) {
@@ -74,7 +74,7 @@ async function written(name) {
   throw new Error(`nothing comes to ${path}`);
 }
 
-/** Takes a card of the gallery that asks for the address of a service, and posts to what it makes. */
+/** Creates a workflow from a gallery template that takes a service URL, and posts to it. */
 async function posted(title, id, url, bodies) {
   await choose("Browse all templates");
   await page.getByRole("dialog").getByRole("button", { name: title }).click();
@@ -85,7 +85,7 @@ async function posted(title, id, url, bodies) {
   await post(node, id, bodies);
 }
 
-test("whatever a kind cannot do without is asked for, in each template", async () => {
+test("every template asks for all required connector settings", async () => {
   const { data: connectors } = await ask(page, "GET", "/api/connectors");
   for (const title of ["Broker → database", "Webhook → broker", "Webhook → bucket", "Database → broker"]) {
     await choose(title);
@@ -101,7 +101,7 @@ test("whatever a kind cannot do without is asked for, in each template", async (
   }
 });
 
-test("what is posted comes through a stream of Redis into a table", async () => {
+test("delivers webhook messages through a Redis stream into a table", async () => {
   await choose("Webhook → broker");
   await inRedis("sinks");
   await start("webhook-to-broker");
@@ -118,7 +118,7 @@ test("what is posted comes through a stream of Redis into a table", async () => 
   assert.match(await written("broker-to-file"), /hello/);
 });
 
-test("a CSV file comes into a table, with a setting that few need", async () => {
+test("loads a CSV file into a table, using an advanced setting", async () => {
   writeFileSync(join(node.directory, "cities.csv"), "id|city\n1|Bonn\n2|Köln\n");
   await choose("CSV file → database");
   await field("sources", "local_path").fill("cities.csv");
@@ -129,7 +129,7 @@ test("a CSV file comes into a table, with a setting that few need", async () => 
   assert.equal(await arrived("csv-to-database", 2, "city"), "Bonn\nKöln");
 });
 
-test("the records of a web service come into a table", async (t) => {
+test("loads records from an HTTP API into a table", async (t) => {
   const service = createServer((_, answer) => {
     answer.writeHead(200, { "Content-Type": "application/json" });
     answer.end('{"orders": [{"number": 7, "item": "book"}]}');
@@ -145,7 +145,7 @@ test("the records of a web service come into a table", async (t) => {
   assert.equal(await arrived("service-to-database", 1, "item"), "book");
 });
 
-test("what is posted comes into a table", async () => {
+test("loads webhook messages into a table", async () => {
   await choose("Webhook → database");
   await toDatabase();
   await start("webhook-to-database");
@@ -153,7 +153,7 @@ test("what is posted comes into a table", async () => {
   assert.equal(await arrived("webhook-to-database", 1, "note"), "hello");
 });
 
-test("large orders are routed to a service, and small ones into a file", async (t) => {
+test("routes large orders to an HTTP API and small ones to a file", async (t) => {
   const taken = [];
   const service = await takingService((body) => taken.push(body));
   t.after(() => service.close());
@@ -162,14 +162,14 @@ test("large orders are routed to a service, and small ones into a file", async (
   assert.deepEqual([taken, await written("routing-rest")], [['{"total":5000}'], '{"total":5}']);
 });
 
-test("a file takes over from a service that is away", async () => {
+test("falls back to a file while the HTTP API is unreachable", async () => {
   const service = await takingService();
   service.close();
   await posted("Fallback sink", "with-fallback", service.url, ['{"total":5}']);
   assert.equal(await written("with-fallback-aside"), '{"total":5}');
 });
 
-test("a file has what a service refuses, with the reason", async (t) => {
+test("copies rejected messages to a file, with the reason", async (t) => {
   const service = await refusingService();
   t.after(() => service.close());
   await posted("Dead-letter sink", "with-dead-letters", service.url, ['{"total":-5}']);

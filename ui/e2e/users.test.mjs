@@ -1,4 +1,4 @@
-// People, one's own account, settings: through the pages, against the node.
+// Users, the profile page and settings, against a real node.
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { PASSWORD, ask, launch, logIn, open, setUp, visitor } from "./browser.mjs";
@@ -24,7 +24,7 @@ async function act(name, action) {
   await dialog().waitFor();
 }
 
-test("a person is added, and can log in", async () => {
+test("a new user can log in", async () => {
   await open(page, "/people");
   await page.getByRole("button", { name: "Add user" }).click();
   await dialog().getByLabel("Username").fill("ann");
@@ -39,7 +39,7 @@ test("a person is added, and can log in", async () => {
   await other.context().close();
 });
 
-test("D2: of two that change one person the second is told what the first has done, and nothing is lost", async () => {
+test("D2: a conflicting user edit shows the other change and loses nothing", async () => {
   await open(page, "/people");
   await act("ann", "Edit");
   const first = await ask(page, "GET", "/api/users/ann");
@@ -62,7 +62,7 @@ test("D2: of two that change one person the second is told what the first has do
   assert.deepEqual([now.email, now.role], ["ann@example.org", "Editor"]);
 });
 
-test("removing asks with the focus on Cancel, and the last administrator stays", async () => {
+test("the delete dialog focuses Cancel, and the last administrator cannot be deleted", async () => {
   await open(page, "/people");
   await act("admin", "Delete");
   await page.waitForFunction(() => document.activeElement?.textContent === "Cancel");
@@ -74,7 +74,7 @@ test("removing asks with the focus on Cancel, and the last administrator stays",
   await page.locator('[data-row="ann"]').waitFor({ state: "detached" });
 });
 
-test("an API token is shown once, works, and is refused after it was revoked", async () => {
+test("an API token is shown once and works until it is revoked", async () => {
   await open(page, "/profile");
   await page.getByRole("button", { name: "Create token" }).click();
   await dialog().getByLabel("Name").fill("reports");
@@ -92,7 +92,7 @@ test("an API token is shown once, works, and is refused after it was revoked", a
   assert.equal((await fetch(`${node.origin}/api/me`, { headers })).status, 401);
 });
 
-test("a token for parts of the platform opens those, and one session is ended alone", async () => {
+test("a scoped token is limited to its scopes, and a single session can be ended", async () => {
   const other = await visitor(browser, node);
   await other.goto("/login");
   await logIn(other, "admin");
@@ -118,7 +118,7 @@ test("a token for parts of the platform opens those, and one session is ended al
   assert.equal((await fetch(`${node.origin}/api/workflows`, { headers })).status, 403);
 });
 
-test("a new password ends other sessions and keeps this one", async () => {
+test("changing the password ends all other sessions", async () => {
   const other = await visitor(browser, node);
   await other.goto("/login");
   await logIn(other, "admin");
@@ -135,7 +135,7 @@ test("a new password ends other sessions and keeps this one", async () => {
   assert.equal(new URL(page.url()).pathname, "/profile");
 });
 
-test("D12, D13: a setting keeps all digits of its number, and a secret is never shown", async () => {
+test("D12, D13: settings keep exact numbers and never show secrets", async () => {
   await open(page, "/settings?open=add");
   await dialog().getByLabel("Name").fill("limit.most");
   await dialog().getByText("JSON", { exact: true }).click();
@@ -155,7 +155,7 @@ test("D12, D13: a setting keeps all digits of its number, and a secret is never 
   await dialog().getByText("Enter a new value").waitFor();
 });
 
-test("Ctrl+K finds a page, and Enter goes there", async () => {
+test("Ctrl+K finds and opens a page", async () => {
   await open(page, "/profile");
   await page.keyboard.press("Control+k");
   await page.getByRole("dialog").waitFor();

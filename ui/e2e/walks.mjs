@@ -1,4 +1,4 @@
-// The ways that somebody who is new takes from a list without workflows to a message that has arrived in a file.
+// A new user's paths from an empty workflow list to a message in a file.
 import assert from "node:assert/strict";
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -9,18 +9,18 @@ import { person } from "./person.mjs";
 const button = (page, name) => page.getByRole("button", { name, exact: true });
 const option = (page, name) => page.getByRole("option", { name }).first();
 
-/** Waits until an element that fits has the focus. */
+/** Waits until an element that matches the selector has focus. */
 export const hasFocus = (page, selector) =>
   page.waitForFunction((wanted) => document.activeElement?.matches(wanted), selector);
 
-/** The messages in a file of the node. */
+/** The messages in one of the node's files. */
 export function messages(node, name) {
   const file = join(node.directory, name);
   const lines = existsSync(file) ? readFileSync(file, "utf8").split("\n") : [];
   return lines.filter((line) => line !== "").map((line) => JSON.parse(line));
 }
 
-/** Waits until what is looked at is what is expected; shows the log of the node if it does not become so. */
+/** Waits until `look` returns the expected value. On timeout, shows the node's log. */
 export async function becomes(node, look, expected) {
   const deadline = Date.now() + 30_000;
   for (;;) {
@@ -36,12 +36,12 @@ export async function becomes(node, look, expected) {
   }
 }
 
-/** The test message was taken in, and the sink has said that it has it. */
+/** Waits until the test message is accepted and the sink confirms it. */
 async function arrived(page, sink) {
   await page.getByTestId("accepted").locator(`[data-sink="${sink}"][data-delivery="delivered"]`).waitFor();
 }
 
-/** With a template, to `data/webhook-to-file.ndjson`. Returns the interactions. */
+/** Uses a template to write to `data/webhook-to-file.ndjson`. Returns the interaction count. */
 export async function byTemplate(page) {
   await open(page, "/");
   const by = person(page);
@@ -53,7 +53,10 @@ export async function byTemplate(page) {
   return by.count();
 }
 
-/** From scratch by mouse, with one field set on the way, to `data/workflow.ndjson`. Returns the interactions. */
+/**
+ * Builds a workflow by mouse that sets one field and writes to `data/workflow.ndjson`. Returns the
+ * interaction count.
+ */
 export async function byMouse(page) {
   await open(page, "/workflows");
   const by = person(page);
@@ -76,7 +79,10 @@ export async function byMouse(page) {
   return by.count();
 }
 
-/** The same by keyboard alone, after `byMouse`, to `data/workflow-2.ndjson`. Returns the interactions. */
+/**
+ * Like `byMouse`, and run after it, but by keyboard and to `data/workflow-2.ndjson`. Returns the interaction
+ * count.
+ */
 export async function byKeyboard(page) {
   await open(page, "/workflows");
   const by = person(page);

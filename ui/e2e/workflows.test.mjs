@@ -1,4 +1,4 @@
-// The list of workflows: who has changed one, and what is done with many at once.
+// The workflow list: authorship and bulk actions.
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { ask, launch, open, setUp, visitor } from "./browser.mjs";
@@ -7,7 +7,7 @@ import { startNode } from "./node.mjs";
 const COUNT = 53;
 const nameOf = (at) => `bulk-${String(at).padStart(2, "0")}`;
 
-/** One that would run, if somebody started it. */
+/** A valid workflow that is not started. */
 const bundle = (id) => ({
   workflow: {
     id,
@@ -39,12 +39,12 @@ after(async () => {
 
 const total = async () => (await ask(page, "GET", "/api/workflows?limit=1")).total;
 
-test("the list says when and by whom a workflow was changed", async () => {
+test("the list shows who updated a workflow and when", async () => {
   await open(page, "/workflows?search=another");
   await page.getByRole("row", { name: "another" }).getByText("by admin").waitFor();
 });
 
-test("D16: by keyboard, the page is selected, then all that match, and the report leaves none out", async () => {
+test("D16: selects the page and then all matches by keyboard, and reports every result", async () => {
   await open(page, "/workflows?search=bulk");
   await page.getByRole("checkbox", { name: "Select all 50 on this page" }).focus();
   await page.keyboard.press("Space");
@@ -60,7 +60,7 @@ test("D16: by keyboard, the page is selected, then all that match, and the repor
   assert.equal(await total(), 2);
 });
 
-test("D16: a selection dies with the search under which it was made", async () => {
+test("D16: changing the search clears the selection", async () => {
   await open(page, "/workflows");
   await page.getByRole("checkbox", { name: "Select another" }).click();
   await page.getByText("1 selected").waitFor();
@@ -71,7 +71,7 @@ test("D16: a selection dies with the search under which it was made", async () =
   assert.equal(await page.getByRole("checkbox", { name: "Select another" }).isChecked(), false);
 });
 
-test("several are stopped by mouse; what is stopped already is skipped", async () => {
+test("stops several workflows and skips those already stopped", async () => {
   await open(page, "/workflows");
   for (const id of ["another", nameOf(7)]) await page.getByRole("checkbox", { name: `Select ${id}` }).click();
   await page.getByRole("button", { name: "Stop", exact: true }).click();

@@ -1,5 +1,5 @@
-// Makes the types of the API from `openapi.json`, which a test of the node keeps current. With `--check`, says whether
-// they are.
+// Generates the API types from `openapi.json`, which a node test keeps up to date. With `--check`, only
+// verifies that they are current.
 import { readFileSync, writeFileSync } from "node:fs";
 import openapi, { astToString } from "openapi-typescript";
 

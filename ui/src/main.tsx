@@ -42,7 +42,7 @@ const [routes] = router.getMatchedRoutes(window.location.pathname);
 for (const route of routes) router.loadRouteChunk(route)?.catch(noop);
 
 const place = document.getElementById("root");
-if (!place) throw new Error("the page has no place for the application");
+if (!place) throw new Error("the page has no root element");
 createRoot(place).render(
   <StrictMode>
     <MantineProvider theme={theme} defaultColorScheme="auto">

@@ -1,5 +1,5 @@
-// A graph of 500 nodes: how long the frames of the editor take while somebody pans, moves a node, takes one out and undoes that; and
-// what its live view costs.
+// A 500-step graph: editor frame times while panning, dragging, deleting and undoing, and the live view's CPU
+// usage.
 import { ask, setUp, visitor } from "../browser.mjs";
 import { startNode } from "../node.mjs";
 import { pace, runs } from "./report.mjs";
@@ -7,7 +7,7 @@ import { pace, runs } from "./report.mjs";
 const COUNT = 500;
 const CHAINS = 14;
 
-/** One source, chains of filters beside each other, and a sink behind each. */
+/** One source and parallel chains of filters, each ending in a sink. */
 export function bundle() {
   const long = Math.floor((COUNT - 1 - CHAINS) / CHAINS);
   const nodes = [{ id: "in", type: "source", ref_id: "big-in" }];
@@ -32,7 +32,7 @@ export function bundle() {
   };
 }
 
-/** Milliseconds of each frame while something is done. */
+/** The duration of each frame during an action, in milliseconds. */
 async function frames(page, act) {
   await page.evaluate(() => {
     const found = (window.frameTimes = []);
@@ -51,10 +51,10 @@ async function frames(page, act) {
   });
 }
 
-/** So long that 95 % are shorter. */
+/** The 95th percentile. */
 const most = (all) => all.toSorted((a, b) => a - b)[Math.floor(all.length * 0.95)];
 
-/** Drags from a place along a wide arc, a step each frame or so. */
+/** Drags along a wide arc, at about one step per frame. */
 async function drag(page, { x, y }) {
   await page.mouse.move(x, y);
   await page.mouse.down();
@@ -65,7 +65,7 @@ async function drag(page, { x, y }) {
   await page.mouse.up();
 }
 
-/** Runs in the page: a place where nothing is drawn, and the middle of the node that is nearest to the middle of the picture. */
+/** Runs in the page: finds an empty point, and the center of the step nearest to the canvas center. */
 function places() {
   const pane = document.querySelector(".react-flow__pane");
   const middle = ({ x, y, width, height }) => ({ x: x + width / 2, y: y + height / 2 });
@@ -78,7 +78,7 @@ function places() {
   return { free, node };
 }
 
-/** Looks for the places with the pointer in the middle of a sketch: only what is near it is in the page. */
+/** Finds those points with the pointer at the center of the sketch, because only nearby steps are mounted. */
 async function pointed(page) {
   const sketch = page.locator(".sketch path").last();
   if ((await sketch.count()) > 0) {
@@ -89,7 +89,7 @@ async function pointed(page) {
   return page.evaluate(places);
 }
 
-/** What is done to a picture, each with how it is done. The last one acts on the node that was moved, which is selected. */
+/** The measured actions. The last one acts on the dragged step, which is still selected. */
 const DEEDS = {
   pan: async (page) => drag(page, (await pointed(page)).free),
   move: async (page) => drag(page, (await pointed(page)).node),
@@ -101,7 +101,7 @@ const DEEDS = {
   },
 };
 
-/** How much of the picture is in view, each with how one comes there. */
+/** The measured zoom levels, and how to reach each. */
 const VIEWS = {
   "all in view": (page) => page.getByRole("button", { name: "Fit view" }).click(),
   "names readable": async (page) => {
@@ -110,16 +110,16 @@ const VIEWS = {
   },
 };
 
-/** Seconds of processor time that the tab has used. */
+/** The tab's CPU time in seconds. */
 async function used(client) {
   const { metrics } = await client.send("Performance.getMetrics");
   return metrics.find(({ name }) => name === "TaskDuration").value;
 }
 
-/** So long a tab is looked at. */
+/** Measurement duration in seconds. */
 const LOOK_S = pace.quick ? 5 : 15;
 
-/** How much of a core the tab takes while messages run through the graph. */
+/** The tab's CPU usage while messages flow through the graph. */
 async function watched(page) {
   const client = await page.context().newCDPSession(page);
   await client.send("Performance.enable", { timeDomain: "threadTicks" });
@@ -128,7 +128,7 @@ async function watched(page) {
   return (100 * ((await used(client)) - before)) / LOOK_S;
 }
 
-/** Measures the editor and the live view with a graph that is larger than those of people. */
+/** Measures the editor and live view with an unusually large graph. */
 export async function graph(report, browser) {
   const node = await startNode();
   const name = `${COUNT} nodes`;

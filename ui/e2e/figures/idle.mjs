@@ -1,9 +1,9 @@
-// What a node holds in memory while nothing happens, before and after somebody has looked at it.
+// An idle node's memory usage, before and after a login.
 import { readFileSync } from "node:fs";
 import { setUp, settled, visitor } from "../browser.mjs";
 import { startNode } from "../node.mjs";
 
-/** So long nothing happens before it is looked. */
+/** Idle time before measuring. */
 const REST_MS = 5_000;
 
 function resident(pid) {

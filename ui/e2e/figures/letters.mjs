@@ -1,4 +1,4 @@
-// A million dead letters: how long their page takes, and the list of one cause.
+// Load times of the dead letters page and of one cause's list, with a million dead letters.
 import { ask, setUp, visitor } from "../browser.mjs";
 import { until } from "../furnish.mjs";
 import { startNode } from "../node.mjs";
@@ -6,7 +6,7 @@ import { pace, runs } from "./report.mjs";
 
 const COUNT = pace.quick ? 50_000 : 1_000_000;
 
-/** Makes as many messages, none of which has what its schema asks for. */
+/** Generates that many messages, all of which violate the schema. */
 const bundle = {
   workflow: {
     id: "checked",
@@ -24,7 +24,7 @@ const bundle = {
   sinks: [{ id: "lines", type: "file", config: { filename: "lines.ndjson" } }],
 };
 
-/** Milliseconds from an act until a text stands in the page. */
+/** Milliseconds from an action until a text appears. */
 async function timed(page, act, wanted) {
   const startedMs = performance.now();
   await act();
@@ -32,7 +32,7 @@ async function timed(page, act, wanted) {
   return performance.now() - startedMs;
 }
 
-/** Measures the page of dead letters, of all workflows and of one. */
+/** Measures the dead letters page for all workflows and for one. */
 export async function letters(report, browser) {
   const node = await startNode();
   try {

@@ -1,20 +1,19 @@
-// The first load of a page, by a browser that has never been there: what comes over the wire, when the page is usable,
-// what it holds in memory.
+// A page's first load with a cold cache: bytes transferred, time until usable, and heap size.
 import { setUp, visitor } from "../browser.mjs";
 import { furnish, WORKFLOWS } from "../furnish.mjs";
 import { startNode } from "../node.mjs";
 import { runs } from "./report.mjs";
 
-/** Pages, and what has to be there before somebody can use them. */
+/** The pages, each with the element that marks it as usable. */
 const PAGES = {
   dashboard: { path: "/", usable: "[data-workflow] a" },
   workflow: { path: "/workflows/orders", usable: "[data-standing]" },
 };
 
-/** So long nothing is asked for before a load counts as over. */
+/** A load is complete after this long without requests. */
 const QUIET_MS = 700;
 
-/** Counts what a page asks for, and the bytes of the answers as they are on the wire. */
+/** Counts a page's requests and transferred bytes. */
 async function traffic(client) {
   const bytes = new Map();
   let lastMs = Date.now();
@@ -42,7 +41,7 @@ async function traffic(client) {
   };
 }
 
-/** Runs in the page: notes when what is looked for has been drawn and the page has time for somebody. */
+/** Runs in the page: records when the element has rendered and the main thread is free. */
 function noteUsable(selector) {
   const look = () => {
     if (document.querySelector(selector)) setTimeout(() => (window.usableAtMs = performance.now()));
@@ -51,7 +50,7 @@ function noteUsable(selector) {
   window.requestAnimationFrame(look);
 }
 
-/** Bytes of the page's heap that are in use once everything that is not has been collected. */
+/** The page's heap size in bytes after garbage collection. */
 export async function heap(client) {
   await client.send("HeapProfiler.collectGarbage");
   return (await client.send("Runtime.getHeapUsage")).usedSize;
@@ -71,7 +70,7 @@ async function once(browser, node, state, { path, usable }) {
   return found;
 }
 
-/** Measures the first load of the pages that people open first. */
+/** Measures the first load of the main landing pages. */
 export async function load(report, browser) {
   const node = await startNode({ workflows: WORKFLOWS });
   try {

@@ -1,4 +1,4 @@
-// How long it takes a page to say that a node was killed: another one of the cluster, and its own.
+// How long a page takes to report a killed node, both another member and its own.
 import { logIn, visitor } from "../browser.mjs";
 import { startCluster } from "../cluster.mjs";
 import { pace } from "./report.mjs";
@@ -14,7 +14,7 @@ async function lookedAt(browser, node, path) {
   return page;
 }
 
-/** Kills a node several times; `saying` is what the page says then, `well` what it says otherwise. */
+/** Kills a node repeatedly. `saying` matches the page while the node is down, and `well` otherwise. */
 async function killed(cluster, at, saying, well) {
   const found = [];
   for (let run = 0; run < KILLED; run += 1) {
@@ -28,7 +28,7 @@ async function killed(cluster, at, saying, well) {
   return found;
 }
 
-/** Measures it with three nodes. */
+/** Measures a three-node cluster. */
 export async function loss(report, browser) {
   const cluster = await startCluster();
   try {

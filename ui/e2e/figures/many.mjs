@@ -1,4 +1,4 @@
-// 10,000 workflows: how long the list and the dashboard take, and whether they ask for each row.
+// List and dashboard load times and request counts with 10,000 workflows.
 import { ask, setUp, visitor } from "../browser.mjs";
 import { startNode } from "../node.mjs";
 import { pace, runs } from "./report.mjs";
@@ -16,7 +16,7 @@ const workflow = (number) => ({
   edges: [{ id: "in-out", source_id: "in", target_id: "out" }],
 });
 
-/** Makes them, none of which runs. */
+/** Creates the workflows without starting them. */
 async function fill(page, node) {
   const { token } = await ask(page, "POST", "/api/tokens", { name: "figures", role: "Administrator" });
   const make = async (path, body) => {
@@ -33,7 +33,7 @@ async function fill(page, node) {
   await Promise.all(Array.from({ length: AT_ONCE }, worker));
 }
 
-/** Does something, and measures until what comes of it is there: an element with a text. The page looks at each frame. */
+/** Times an action until an element with the text appears, checking every frame. */
 async function timed(page, act, text, selector = "a") {
   const startedMs = performance.now();
   await act();
@@ -43,7 +43,7 @@ async function timed(page, act, text, selector = "a") {
   return performance.now() - startedMs;
 }
 
-/** Measures the pages that show all workflows. */
+/** Measures the pages that list all workflows. */
 export async function many(report, browser) {
   const node = await startNode();
   try {
@@ -58,7 +58,7 @@ export async function many(report, browser) {
       found.open.push(await timed(page, () => page.goto("/workflows"), "flow-00000"));
       found.asked.push(asked);
       const second = page.getByRole("button", { name: "Page 2", exact: true });
-      // Finding the button and scrolling to it is no time of the page.
+      // Locating and scrolling to the button does not count toward the page's time.
       await second.hover();
       const press = () => page.mouse.down().then(() => page.mouse.up());
       found.next.push(await timed(page, press, "flow-00050"));

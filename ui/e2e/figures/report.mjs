@@ -1,4 +1,4 @@
-// What was measured: a table for people, a file for machines. Both are as those of `make bench`.
+// Benchmark output: a table and a JSON file, in the same formats as `make bench`.
 import { execFileSync } from "node:child_process";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { availableParallelism, cpus, loadavg, release, totalmem } from "node:os";
@@ -9,17 +9,17 @@ const WIDTHS = [18, 30, 10, 10, 10, 9];
 
 const flag = (name) => !["", "0", undefined].includes(process.env[name]);
 
-/** How much is measured: a quick run is a check that it runs. */
+/** Run settings. A quick run is only a smoke test. */
 export const pace = {
   quick: flag("QUICK"),
   only: process.env.ONLY || undefined,
-  /** So long a tab is watched while messages come in. */
+  /** How long a tab is observed under load. */
   minutes: Number(process.env.MINUTES || (flag("QUICK") ? 0.5 : 3)),
-  /** Those tabs make no machine code of their scripts, which stands in the heap beside their data. */
+  /** Disables the JIT, whose machine code would count toward the heap. */
   noJit: flag("NO_JIT"),
 };
 
-/** How often each thing is done. */
+/** Repetitions per measurement. */
 export const runs = pace.quick ? 3 : 7;
 
 const round = (value) => (value >= 100 ? Math.round(value) : Number(value.toPrecision(3)));
@@ -40,7 +40,7 @@ function commit() {
   }
 }
 
-/** Says what is measured on what, and begins. */
+/** Prints the environment and starts the report. */
 export function begin(browserVersion) {
   const cpu = cpus()[0]?.model ?? "unknown";
   const memory = Math.round(totalmem() / 2 ** 20);
@@ -53,7 +53,7 @@ export function begin(browserVersion) {
   console.log(line(["workload", "figure", "value", "min", "max", "unit", "limit"]));
   const rows = [];
   return {
-    /** Takes what was measured, once or several times. A limit is what the value may be at most. */
+    /** Records one or more samples. `limit` is the maximum allowed value. */
     add(workload, figure, unit, measured, limit) {
       const values = [measured].flat().toSorted((a, b) => a - b);
       const [value, min, max] = [values[Math.floor(values.length / 2)], values[0], values.at(-1)].map(round);
@@ -73,7 +73,7 @@ export function begin(browserVersion) {
       const verdict = limit === undefined ? "–" : `${limit}${value > limit ? "  MISSED" : ""}`;
       console.log(line([workload, figure, value, min, max, unit, verdict]));
     },
-    /** Writes the file, unless only a part was measured. */
+    /** Writes the file, unless this was a partial run. */
     finish() {
       console.log(`load average at the end ${busy()}`);
       if (pace.only) return;

@@ -1,5 +1,5 @@
-// A browser whose tabs are left alone, as a person's are. For Playwright a tab keeps a record of every request, in its
-// own heap, which would be measured with the page.
+// A browser without Playwright. Playwright makes a tab record every request in its own heap, which would
+// distort the measurement.
 import { spawn } from "node:child_process";
 import { EventEmitter, once } from "node:events";
 import { mkdtempSync, rmSync } from "node:fs";
@@ -16,7 +16,7 @@ const FLAGS = [
   "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1",
 ];
 
-/** Speaks the DevTools protocol over the browser's pipes; gives what makes a client of a session. */
+/** Speaks the DevTools protocol over the browser's pipes. Returns a factory for session clients. */
 function speak([, , , input, output]) {
   const heard = new EventEmitter();
   let [asked, rest] = [0, ""];
@@ -45,14 +45,17 @@ function speak([, , , input, output]) {
   });
 }
 
-/** Starts it, with `more` flags. It takes the protocol's questions about the whole browser, and `open` gives a client for a new tab. */
+/**
+ * Starts the browser with `more` flags. `send` issues browser-level commands, and `open` returns a client for
+ * a new tab.
+ */
 export function undriven(more = []) {
   const profile = mkdtempSync(join(tmpdir(), "hermod-browser-"));
   const flags = [...CHROMIUM.args, ...FLAGS, ...more, `--user-data-dir=${profile}`, "about:blank"];
   const child = spawn(CHROMIUM.executablePath, flags, {
     stdio: ["ignore", "ignore", "pipe", "pipe", "pipe"],
   });
-  // Its other processes write to the profile too, and hold its error output until they end.
+  // Child processes also write to the profile, and keep stderr open until they exit.
   const ended = once(child, "close");
   child.stderr.resume();
   const session = speak(child.stdio);
@@ -60,7 +63,7 @@ export function undriven(more = []) {
   return {
     send,
     async open(url, cookies) {
-      // A context has a process, and so a heap, of its own.
+      // Each context has its own process and heap.
       const context = await send("Target.createBrowserContext");
       await send("Storage.setCookies", { ...context, cookies });
       const target = await send("Target.createTarget", { ...context, url: "about:blank", newWindow: true });

@@ -1,4 +1,4 @@
-// How often somebody has to act until a first message has arrived, and until what went wrong is found or mended.
+// Interaction counts for delivering a first message, and for diagnosing and fixing failures.
 import { setUp, visitor } from "../browser.mjs";
 import { startNode } from "../node.mjs";
 import { startOpenSearch } from "../opensearch.mjs";
@@ -10,7 +10,7 @@ import { ORDERS, toPostgres } from "../walks/postgres.mjs";
 import { found, PARCELS, toSearch } from "../walks/search.mjs";
 import { pace } from "./report.mjs";
 
-/** Counts them all, each from an empty node. */
+/** Measures each scenario, starting from an empty node. */
 export async function walks(report, browser) {
   await first(report, browser);
   await table(report, browser);

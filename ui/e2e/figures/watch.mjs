@@ -1,4 +1,4 @@
-// A tab that stays open while messages come in: what it costs, and whether it grows.
+// CPU usage and memory growth of a tab left open under load.
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
 import { setUp, visitor } from "../browser.mjs";
@@ -14,15 +14,15 @@ const CHANGES_WITHIN_S = 60;
 
 const PAGES = ["/", "/workflows/clicks", "/logs"];
 
-/** Seconds of processor time that the browser has used, all its processes together. */
+/** The CPU time of all browser processes, in seconds. */
 async function used(client) {
   const { processInfo } = await client.send("SystemInfo.getProcessInfo");
   return processInfo.reduce((sum, each) => sum + each.cpuTime, 0);
 }
 
 /**
- * Bytes of what a page holds on to: all of its heap, and its data alone. The rest is code, of which the browser compiles
- * more for as long as it finds some that runs often.
+ * A page's retained bytes: the whole heap, and data only. The rest is code, which grows as long as the
+ * browser finds hot paths to compile.
  */
 async function held(client) {
   const chunks = [];
@@ -41,7 +41,7 @@ async function held(client) {
   return bytes;
 }
 
-/** Whether a tab is where it was opened, in view, and changes: one that stands still would cost nothing. */
+/** Whether a tab is on its page, visible and updating. A frozen tab would use no resources. */
 async function isAlive(client, path) {
   const ask = async (expression) => (await client.send("Runtime.evaluate", { expression })).result.value;
   if ((await ask("`${document.visibilityState} ${location.pathname}`")) !== `visible ${path}`) return false;
@@ -55,7 +55,7 @@ async function isAlive(client, path) {
 
 const mean = (values) => values.reduce((sum, each) => sum + each, 0) / values.length;
 
-/** Looks at pages in tabs beside each other for `MINUTES`. */
+/** Observes several tabs side by side for `MINUTES`. */
 export async function watch(report, browser) {
   const node = await startNode({ workflows: WORKFLOWS });
   const machine = undriven(pace.noJit ? ["--js-flags=--jitless"] : []);

@@ -1,17 +1,17 @@
-// The way of somebody on call from the link in an alert to what is the matter: which sink, since when, why, how much waits.
+// An on-call engineer's path from an alert's link to the sink, duration, cause and backlog.
 import { createServer } from "node:http";
 import { ask, settled } from "../browser.mjs";
 import { listening, takingService } from "../fleet.mjs";
 import { post, until } from "../furnish.mjs";
 import { person } from "../person.mjs";
 
-/** So many messages each workflow is sent. */
+/** Messages sent to each workflow. */
 const SENT = 7;
 
-/** A node that is told to stop does not wait long for the sink that is away. */
+/** Keeps shutdown from waiting long for the unreachable sink. */
 export const FLAGS = ["--drain-timeout=1s"];
 
-/** A webhook that leads to a service. */
+/** A workflow from a webhook to an HTTP sink. */
 const bundle = (id, name, url) => ({
   workflow: {
     id,
@@ -29,8 +29,8 @@ const bundle = (id, name, url) => ({
 });
 
 /**
- * Has the node send its alerts to a service of the test's own, with one sink that is away and one that refuses. Returns the links
- * by the names of the rules, once both were told.
+ * Triggers alerts for one unreachable and one rejecting sink, sent to a local webhook. Returns their links by
+ * rule name once both arrive.
  */
 export async function alerted(page, node) {
   const links = {};
@@ -62,7 +62,7 @@ export async function alerted(page, node) {
   }
 }
 
-/** Opens the link and reads there what is the matter. Returns the interactions behind the link. */
+/** Opens the link and finds the given facts. Returns the interaction count after opening it. */
 async function cause(page, link, facts) {
   await page.goto(link);
   await settled(page);
@@ -71,11 +71,11 @@ async function cause(page, link, facts) {
   return by.count();
 }
 
-/** Of a sink that is away. */
+/** For an unreachable sink. */
 export const causeOfStall = (page, { workflow_stalled: link }) =>
   cause(page, link, [/sink “Accounting” failing for \d+/, /Connection refused/, `${SENT} messages waiting`]);
 
-/** Of a sink that refuses what it is given. */
+/** For a sink that rejects messages. */
 export const causeOfLetters = (page, { dead_letters: link }) =>
   cause(page, link, [
     `${SENT} at sink “Shop”`,

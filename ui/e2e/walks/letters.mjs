@@ -1,23 +1,26 @@
-// The way of somebody whose service refuses an order's field: from the dashboard to all of them corrected and delivered.
+// The path from the dashboard to fixing and replaying orders that were rejected because of one field.
 import { ask, open } from "../browser.mjs";
 import { batchService } from "../fleet.mjs";
 import { post, until } from "../furnish.mjs";
 import { person } from "../person.mjs";
 
-/** So many orders come in one request. */
+/** Orders per request. */
 const LINES = 5_000;
 
-/** An order whose sender calls its total `amount`. */
+/** An order that has `amount` instead of `total`. */
 const order = (id) => ({ id, currency: "NOK", amount: 20 + (id % 50) });
 
-/** The orders as the service has to get them. */
+/** The orders as the service must receive them. */
 export const corrected = (count) =>
   Array.from({ length: count }, (_, id) => {
     const { amount, ...rest } = order(id);
     return { ...rest, total: amount };
   });
 
-/** A workflow `orders` with so many dead letters of one cause, and the service that refuses an order without a `total`. */
+/**
+ * Creates an `orders` workflow with `count` dead letters, and the service that rejects orders without a
+ * `total`.
+ */
 export async function refusedOrders(page, node, count) {
   const service = await batchService(({ total }) => (total === undefined ? 422 : 201));
   await ask(page, "POST", "/api/workflows/import", {
@@ -53,7 +56,10 @@ export async function refusedOrders(page, node, count) {
   return service;
 }
 
-/** Finds the cause, renames the field in all of them, looks at what that changes, and sends them again. Returns the interactions. */
+/**
+ * Finds the cause, renames the field, checks the preview and replays everything. Returns the interaction
+ * count.
+ */
 export async function correctAll(page) {
   await open(page, "/");
   const by = person(page);

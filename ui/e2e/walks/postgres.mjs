@@ -1,16 +1,16 @@
-// The way of somebody who is new from a list without workflows to a row in PostgreSQL: webhook, filter, mapping, ten columns.
+// A new user's path from an empty list to a row in PostgreSQL: webhook, filter, mapping and ten columns.
 import { open } from "../browser.mjs";
 import { person } from "../person.mjs";
 
 const button = (page, name) => page.getByRole("button", { name, exact: true });
-/** A field of the message that comes to a node. */
+/** A field of the step's sample message. */
 const field = (page, name) =>
   page
     .getByRole("region", { name: /^Message fields/ })
     .getByRole("button", { name: new RegExp(`^${name} `) });
 const option = (page, name) => page.getByRole("option", { name }).first();
 
-/** An order as its sender writes it. */
+/** An example order. */
 export const ORDER = {
   id: 7,
   name: "Ann",
@@ -24,13 +24,13 @@ export const ORDER = {
   note: "by the door",
 };
 
-/** The table that it goes to. */
+/** The target table. */
 export const ORDERS = `CREATE TABLE orders (id bigint PRIMARY KEY, name text, email text, amount numeric(12,2), currency text,
   status text, created_at timestamptz, country text, quantity integer, note text)`;
 
 /**
- * Builds it with an example of the message: orders that are paid, in euros, into the table `orders` of the database at `url`; then sends
- * the example. Returns the interactions.
+ * Uses a sample message to build a workflow that writes paid orders, in euros, to the `orders` table at
+ * `url`, then sends the sample. Returns the interaction count.
  */
 export async function toPostgres(page, url) {
   await open(page, "/workflows");

@@ -1,14 +1,16 @@
-// The way of somebody who is new from a list without workflows to the changes of a PostgreSQL table in a search index.
+// A new user's path from an empty list to PostgreSQL changes in a search index.
 import { open } from "../browser.mjs";
 import { person } from "../person.mjs";
 
 const button = (page, name) => page.getByRole("button", { name, exact: true });
 
-/** The table, with two rows that are there before. */
+/** The source table, with two existing rows. */
 export const PARCELS = `CREATE TABLE parcels (id int PRIMARY KEY, city text);
   INSERT INTO parcels VALUES (1, 'Bonn'), (2, 'Köln')`;
 
-/** Captures `parcels` of the database at `from`, a URL, into the cluster at `to`. Returns the interactions. */
+/**
+ * Replicates `parcels` from the database URL `from` to the cluster at `to`. Returns the interaction count.
+ */
 export async function toSearch(page, from, to) {
   await open(page, "/workflows");
   const by = person(page);
@@ -21,13 +23,13 @@ export async function toSearch(page, from, to) {
   await by.click(page.getByRole("group", { name: "Write to" }).getByLabel("Service URL"));
   await by.type(to);
   await by.click(button(page, "Validate and start"));
-  // The server has no limit on its log, and says so before.
+  // The server has no WAL retention limit, which produces a warning.
   await by.click(button(page, "Start anyway"));
   await page.waitForURL("**/workflows/database-to-search");
   return by.count();
 }
 
-/** Waits until a search for a word finds just these documents. */
+/** Waits until a search for a word returns exactly these documents. */
 export async function found(search, index, word, expected) {
   const end = Date.now() + 60_000;
   for (;;) {

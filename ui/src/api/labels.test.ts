@@ -15,7 +15,7 @@ function answers(...all: [status: number, body: string | null][]) {
   return asked;
 }
 
-test("tags are saved on top of what a sink says by then, and no digit of it changes (D13)", async () => {
+test("tags are saved on top of the latest version without changing any digit (D13)", async () => {
   const asked = answers(
     [200, '{"id": "out", "tags": ["eu"], "config": {"big": 9007199254740993}}'],
     [200, "{}"],
@@ -27,19 +27,19 @@ test("tags are saved on top of what a sink says by then, and no digit of it chan
   );
 });
 
-test("what is tagged so already is not saved again", async () => {
+test("unchanged tags are not saved again", async () => {
   const asked = answers([200, '{"id": "orders", "tags": ["eu"]}']);
   expect(await changeTags("workflows", "orders", { add: ["eu"], remove: ["us"] })).toBe(false);
   expect(asked).toHaveLength(1);
 });
 
-test("a node that knows no favourites has none", async () => {
+test("a node without support for favorites has none", async () => {
   answers([404, '{"status": 404}']);
   const ask = favoritesQuery.queryFn as () => Promise<unknown>;
   expect(await ask()).toEqual({ workflows: [], sources: [], sinks: [] });
 });
 
-test("a mark is set and taken away", async () => {
+test("adds and removes a favorite", async () => {
   const asked = answers([204, null], [204, null]);
   await setFavorite("sinks", "out", true);
   await setFavorite("sinks", "out", false);

@@ -20,7 +20,7 @@ export const openCommands = spotlight.open;
 /** The command palette: searches pages, workflows, sources and sinks. */
 export function Commands() {
   const { history } = useRouter();
-  const may = useCan();
+  const can = useCan();
   const [typed, setTyped] = useState("");
   const [asked] = useDebouncedValue(typed.trim(), 150);
   const { data: found } = useQuery(globalSearchQuery(asked));
@@ -28,7 +28,7 @@ export function Commands() {
     {
       group: commandText.groups.pages,
       actions: [
-        ...PAGES.filter((page) => may(page.needs)).map(({ to, label, icon: Icon }) => ({
+        ...PAGES.filter((page) => can(page.needs)).map(({ to, label, icon: Icon }) => ({
           id: to,
           label,
           leftSection: <Icon size={18} stroke={1.6} aria-hidden />,

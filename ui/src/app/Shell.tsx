@@ -32,7 +32,7 @@ import { useLogOut, useCan, useMe } from "./session";
 export function Shell() {
   const [open, menu] = useDisclosure(false);
   const path = useRouterState({ select: (state) => state.location.pathname });
-  const may = useCan();
+  const can = useCan();
   useEffect(openStream, []);
   // The editor needs the space, so the navigation collapses behind its button.
   const isDrawn = /^\/workflows\/[^/]+\/edit$/.test(path);
@@ -65,7 +65,7 @@ export function Shell() {
       </AppShell.Header>
       <AppShell.Navbar p="xs" aria-label={text.nav.menu}>
         <ScrollArea>
-          {PAGES.filter((page) => may(page.needs)).map(({ to, label, icon: Icon }) => (
+          {PAGES.filter((page) => can(page.needs)).map(({ to, label, icon: Icon }) => (
             <NavLink
               key={to}
               component={Link}

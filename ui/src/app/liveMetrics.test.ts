@@ -21,12 +21,12 @@ const after = (...all: Status[]) =>
     undefined,
   );
 
-test("rates are those of the last seconds, for what comes in, each sink and each edge", () => {
+test("computes recent rates for ingest, sinks and edges", () => {
   const seen = after(status(0, 0), status(5_000, 5_000), status(7_000, 5_200), status(10_000, 5_500));
   expect([seen?.inRate, seen?.outRates["file"], seen?.edgeRates["in-out"]]).toEqual([100, 100, 100]);
 });
 
-test("what a sink passes without taking it does not go out: filtered messages are no deliveries", () => {
+test("filtered messages do not count as delivered", () => {
   const sinks = (next: number) => [
     { id: "file", type: "file", next, backlog: 0, lagging: false, delivered: 3 },
   ];
@@ -34,12 +34,12 @@ test("what a sink passes without taking it does not go out: filtered messages ar
   expect([seen?.inRate, seen?.outRates["file"]]).toEqual([450, 0]);
 });
 
-test("what is not known yet is not zero", () => {
+test("an unknown rate is not zero", () => {
   expect(after(status(0, 7))?.inRate).toBeUndefined();
   expect(after(status(0, 7), status(500, 8))?.inRate).toBeUndefined();
 });
 
-test("numbers of another run are not compared with those before", () => {
+test("counters are not compared across runs", () => {
   const moved = after(status(0, 0), status(2_000, 9_000), status(4_000, 9_001, { epoch: 2 }));
   expect(moved?.inRate).toBeUndefined();
   const restarted = after(status(0, 800), status(2_000, 3));

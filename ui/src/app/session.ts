@@ -30,7 +30,7 @@ export const setupQuery = queryOptions({
 /** The current user, on pages that require a login. */
 export function useMe(): Me {
   const { data: me } = useQuery(meQuery);
-  if (!me) throw new Error("this page is for those who are logged in");
+  if (!me) throw new Error("this page requires a login");
   return me;
 }
 

@@ -22,7 +22,7 @@ const graph: Graph = {
 
 const drawn = { graph, ends: new Map(), selected: EMPTY_SELECTION.nodes, moving: new Map(), entry: "in" };
 
-test("arrows follow the edges, and stay in the picture at its ends", () => {
+test("arrow keys follow edges and stop at the ends of the graph", () => {
   expect(navigation(graph, { node: "in" }, "ArrowRight")).toEqual({ node: "split" });
   expect(navigation(graph, { node: "split" }, "ArrowRight")).toEqual({ node: "high" });
   expect(navigation(graph, { node: "high" }, "ArrowDown")).toEqual({ node: "low" });
@@ -30,20 +30,20 @@ test("arrows follow the edges, and stay in the picture at its ends", () => {
   expect(navigation(graph, { node: "in" }, "ArrowLeft")).toBeUndefined();
 });
 
-test("an edge is reached by keys too, and leads to its ends and to its neighbours", () => {
+test("edges are reachable by keyboard and lead to their ends and siblings", () => {
   expect(outgoingEdges(graph, "split")).toEqual(["c", "b"]);
   expect(navigation(graph, { edge: "c" }, "ArrowDown")).toEqual({ edge: "b" });
   expect(navigation(graph, { edge: "b" }, "ArrowRight")).toEqual({ node: "low" });
 });
 
-test("a change of one node draws that node anew and no other", () => {
+test("changing one node re-renders only that node", () => {
   const before = boxes(drawn);
   const changed = { ...graph, nodes: graph.nodes.with(2, { id: "high", type: "sink", x: 600, y: 8 }) };
   const after = reuseBoxes(before, boxes({ ...drawn, graph: changed }));
   expect(after.map((node, at) => node === before[at])).toEqual([true, true, false, true]);
 });
 
-test("an edge leaves by its branch, and one that names none that there is by the first", () => {
+test("an edge starts at its branch, or at the first one if its branch is unknown", () => {
   const odd = { ...graph, edges: [{ id: "a", source_id: "in", target_id: "split", label: "true" }] };
   const none = () => undefined;
   expect(wires(graph, EMPTY_SELECTION.edges, none).map((edge) => edge.sourceHandle)).toEqual([
@@ -54,11 +54,11 @@ test("an edge leaves by its branch, and one that names none that there is by the
   expect(wires(odd, EMPTY_SELECTION.edges, none)[0]?.sourceHandle).toBeNull();
 });
 
-test("a node says what it leads to, to those who see no picture", () => {
+test("a node's accessible name lists its outputs", () => {
   expect(boxes(drawn)[1]?.ariaLabel).toBe("condition split. Connects to low, high.");
 });
 
-test("from afar plain nodes and wires are one drawing each, without what stands out", () => {
+test("a sketch draws plain nodes and edges as one path each, without highlights", () => {
   const nodes = boxes({ ...drawn, tone: (id) => (id === "low" ? "bad" : undefined) });
   const edges = wires(graph, EMPTY_SELECTION.edges, (id) => (id === "b" ? "blocked" : undefined));
   const { shapes, wires: lines } = outline(nodes, edges);
@@ -68,7 +68,7 @@ test("from afar plain nodes and wires are one drawing each, without what stands 
   expect(lines).toMatch(/^M216,\d+L300,\d+ 300,\d+ 216,\d+zM51\d,/);
 });
 
-test("of a large graph the page has what is looked at, chosen or outermost, and the ends of its wires", () => {
+test("a large graph mounts visible, selected and outermost nodes, and the ends of their edges", () => {
   const row = Array.from({ length: 12 }, (_, at) => ({ id: `n${at}`, type: "filter", x: 300 * at, y: 0 }));
   const links = row.slice(1).map(({ id }, at) => ({ id: `e${at}`, source_id: `n${at}`, target_id: id }));
   const long = { nodes: row, edges: links };
@@ -84,7 +84,7 @@ test("of a large graph the page has what is looked at, chosen or outermost, and 
   expect(ids({ left: 910, right: 920, top: 0, bottom: 9 })).toBe("n0 n2 n3 n4 n7 n8 n9 n10 n11 e2 e3 e8 e9");
 });
 
-test("text goes where there is no room for 9 px of it", () => {
+test("text is hidden when 9 px no longer fit", () => {
   expect([1, 0.8, 0.7, 0.5, 0.3, 0.1].map(zoomLevelOf)).toEqual([
     "full",
     "full",

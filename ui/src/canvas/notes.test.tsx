@@ -5,7 +5,7 @@ import { NoteList } from "./NoteList";
 
 afterEach(cleanup);
 
-test("a note is text, whatever stands in it, and without any there is no list", () => {
+test("notes are rendered as plain text, and there is no list without notes", () => {
   const notes = [{ id: "note-1", text: "<img src=x>\nsecond", colour: "pink" }];
   const { container, rerender } = render(<NoteList notes={notes} title="Notes" />, {
     wrapper: MantineProvider,

@@ -25,8 +25,8 @@ export function ActionButton({
     // Submits the enclosing form.
     | { readonly type: "submit"; readonly onClick?: undefined }
   )) {
-  const may = useCan()(operation);
-  if (may) {
+  const can = useCan()(operation);
+  if (can) {
     return (
       <Button {...props} {...(onClick ? { onClick } : {})}>
         {children}
@@ -53,14 +53,14 @@ export function ActionItem({
   children,
   ...props
 }: Action & { color?: string; leftSection?: ReactNode }) {
-  const may = useCan()(operation);
+  const can = useCan()(operation);
   return (
     <Menu.Item
       {...props}
-      {...(may ? { onClick } : { "data-disabled": true, "aria-disabled": true, closeMenuOnClick: false })}
+      {...(can ? { onClick } : { "data-disabled": true, "aria-disabled": true, closeMenuOnClick: false })}
     >
       {children}
-      {!may && ` (${text.state.needs(role)})`}
+      {!can && ` (${text.state.needs(role)})`}
     </Menu.Item>
   );
 }

@@ -24,7 +24,7 @@ function shown(over: { typed?: string; blocked?: boolean } = {}) {
   return onConfirm;
 }
 
-test("Enter obeys what has to be typed, and says so (C, nf-tower#256)", async () => {
+test("Enter cannot bypass the typed confirmation (C, nf-tower#256)", async () => {
   const onConfirm = shown({ typed: "orders" });
   const name = screen.getByLabelText("Type orders to confirm");
   await userEvent.type(name, "order{Enter}");
@@ -34,13 +34,13 @@ test("Enter obeys what has to be typed, and says so (C, nf-tower#256)", async ()
   expect(onConfirm).toHaveBeenCalledOnce();
 });
 
-test("what cannot be any more is not done", async () => {
+test("a blocked action cannot be confirmed", async () => {
   const onConfirm = shown({ blocked: true });
   await userEvent.click(screen.getByRole("button", { name: "Remove" }));
   expect(onConfirm).not.toHaveBeenCalled();
 });
 
-test("Cancel is where the focus goes", () => {
+test("Cancel has initial focus", () => {
   shown();
   expect(screen.getByRole("button", { name: "Cancel" }).hasAttribute("data-autofocus")).toBe(true);
 });

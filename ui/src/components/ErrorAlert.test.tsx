@@ -6,7 +6,7 @@ import { ErrorAlert } from "./ErrorAlert";
 
 afterEach(cleanup);
 
-test("D9: the cause stands first and in its place, then where it is, then what to do", () => {
+test("D9: shows the cause, then the location, then the remedy", () => {
   const error = new Problem(422, {
     title: "Unprocessable",
     detail: "the sink has no address",

@@ -5,7 +5,7 @@ import { Findings } from "./Findings";
 
 afterEach(cleanup);
 
-test("what has to be mended stands first, each with its own statement to be copied", () => {
+test("lists errors first, each with a copyable statement", () => {
   render(
     <MantineProvider env="test">
       <Findings

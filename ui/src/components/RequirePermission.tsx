@@ -14,8 +14,8 @@ export function RequirePermission({
   role: string;
   children: ReactNode;
 }) {
-  const may = useCan();
-  if (may(operation)) return children;
+  const can = useCan();
+  if (can(operation)) return children;
   return (
     <Alert color="gray" icon={<IconLock />} title={text.state.denied}>
       {text.state.deniedHint(role)}

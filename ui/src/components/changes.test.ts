@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { changesOf } from "./changes";
 
-test("D2: what a colleague has saved under an open edit is named, value by value", () => {
+test("D2: lists each value that was changed concurrently", () => {
   const began = { role: "Viewer", email: "a@example.org", disabled: false };
   const theirs = { ...began, role: "Editor", disabled: true };
   const changes = changesOf(began, theirs, [

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { parseExact } from "../format/exact";
 import { cellOf, headsOf } from "./cells";
 
-test("a value is shown as what it is", () => {
+test("formats each value by type", () => {
   const bytes = { name: "b", kind: "bytes" };
   expect(cellOf("AP8Q", bytes)).toEqual({ is: "binary", bytes: 3 });
   expect(cellOf("AA==", bytes)).toEqual({ is: "binary", bytes: 1 });
@@ -14,11 +14,11 @@ test("a value is shown as what it is", () => {
   expect(cellOf(parseExact('["a", 1.50]'), undefined)).toEqual({ is: "text", text: '["a",1.50]' });
 });
 
-test("a long value is cut, and no character is", () => {
+test("truncates long values at a character boundary", () => {
   expect(cellOf("😀".repeat(100), undefined)).toEqual({ is: "text", text: `${"😀".repeat(60)}…` });
   expect(cellOf("x".repeat(60), undefined)).toEqual({ is: "text", text: "x".repeat(60) });
 });
 
-test("columns without a value have a head, and so has what no column is known of", () => {
+test("includes headers for empty and undeclared columns", () => {
   expect(headsOf([{ name: "id", kind: "integer" }], [{ id: 1, more: 2 }, null])).toEqual(["id", "more"]);
 });

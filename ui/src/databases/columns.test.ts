@@ -12,7 +12,7 @@ const TARGET = [
   { name: "id", kind: "integer", key: true },
 ];
 
-test("a proposal becomes what the sink is told, and each part of it can be changed", () => {
+test("converts suggestions to an editable sink configuration", () => {
   const entries = entriesOf(suggestMatches(SOURCE, TARGET), TARGET);
   expect(entries).toEqual([
     { source_field: "id", target_column: "id", is_primary_key: true },
@@ -28,7 +28,7 @@ test("a proposal becomes what the sink is told, and each part of it can be chang
   expect(back).toContainEqual(own);
 });
 
-test("a table that is made takes types and key of the source", () => {
+test("a new table takes its types and key from the source", () => {
   expect(entriesOf(suggestMatches(SOURCE, SOURCE), []).slice(0, 2)).toEqual([
     { source_field: "id", target_column: "id", is_primary_key: true, data_type: "bigint" },
     { source_field: "customerId", target_column: "customerId", data_type: "integer" },

@@ -3,7 +3,7 @@ import { fits, suggestMatches, unmappedColumns } from "./match";
 
 const column = (name: string, kind = "text", more = {}) => ({ name, kind, ...more });
 
-test("equal names are proposed, then the same name in another spelling", () => {
+test("suggests exact name matches, then normalized ones", () => {
   const source = ["id", "customerId", "Order-Date", "note", "tag", "ID"].map((name) => column(name));
   const target = ["customer_id", "id", "order_date", "extra", "TAG", "t_a_g"].map((name) => column(name));
   const found = suggestMatches(source, target).map((match) => [match.source.name, match.target]);
@@ -19,7 +19,7 @@ test("equal names are proposed, then the same name in another spelling", () => {
   ]);
 });
 
-test("types that may not hold a value are told from those that do", () => {
+test("detects lossy type conversions", () => {
   for (const [from, to, isFine] of [
     ["integer", "integer", true],
     ["integer", "decimal", true],
@@ -39,7 +39,7 @@ test("types that may not hold a value are told from those that do", () => {
   expect([fits(list, column("b")), fits(column("b"), list), fits(list, list)]).toEqual([true, false, true]);
 });
 
-test("what must be there and is filled by nothing is told", () => {
+test("reports unmapped required columns", () => {
   const target = [
     column("id", "integer", { key: true }),
     column("a", "text", { nullable: true }),

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { columnsOf } from "./message";
 
-test("fields of a message are columns of the kind that their values look like", () => {
+test("infers column types from message fields", () => {
   const values = {
     id: "7",
     amount: "12.50",

@@ -7,7 +7,7 @@ const POSTGRES: NamingRules = { quote: '"', home: "public" };
 const MYSQL: NamingRules = { quote: "`", home: undefined };
 const table = (schema: string, name: string) => ({ schema, name });
 
-test("a name is read as it is written, whatever stands in it", () => {
+test("parses names with any characters", () => {
   for (const [schema, name] of [
     ["public", "orders"],
     ["Shop", "odd.name"],
@@ -23,7 +23,7 @@ test("a name is read as it is written, whatever stands in it", () => {
     expect(readName(wrong, '"')).toBeUndefined();
 });
 
-test("ticking leaves what was typed by hand, and finds a table under each of its names", () => {
+test("toggling preserves typed entries and finds a table under all its names", () => {
   const chosen = new TableSelection(["orders", "gone.table", "crm.*", "not a.name.at all"], POSTGRES);
   expect(chosen.by(table("public", "orders"))).toBe("name");
   expect(chosen.by(table("crm", "people"))).toBe("schema");
@@ -33,14 +33,14 @@ test("ticking leaves what was typed by hand, and finds a table under each of its
   expect(chosen.toggled(table("public", "orders"))).toEqual(without);
 });
 
-test("all of a schema takes the place of its tables", () => {
+test("selecting a schema replaces its individual tables", () => {
   const chosen = new TableSelection(["crm.people", "orders"], POSTGRES);
   const all = chosen.toggledAll("crm");
   expect(all).toEqual(["orders", "crm.*"]);
   expect(new TableSelection(all, POSTGRES).toggledAll("crm")).toEqual(["orders"]);
 });
 
-test("what is not on the server is told", () => {
+test("reports entries missing from the server", () => {
   const there = [table("public", "orders"), table("shop", "items")];
   const catalog = new Catalog(there, POSTGRES);
   const entries = ["orders", "public.lines", "shop.*", "crm.*", "items"];
@@ -49,7 +49,7 @@ test("what is not on the server is told", () => {
   expect([anywhere.find("items"), anywhere.find("lines")]).toEqual([there[1], undefined]);
 });
 
-test("thousands of tables are found and chosen at once", () => {
+test("searches and selects thousands of tables quickly", () => {
   const there = Array.from({ length: 5_000 }, (_, at) => table(`s${at % 7}`, `table_${at}`));
   const names = there.map((each) => formatTableName(each, '"'));
   const chosen = new TableSelection(names, POSTGRES);
@@ -58,7 +58,7 @@ test("thousands of tables are found and chosen at once", () => {
   expect(names.map((name) => catalog.find(name))).toEqual(there);
 });
 
-test("a message fills the places of its table's name", () => {
+test("resolves placeholders in a table name", () => {
   const to = (type: string, route: string) => {
     const source = { type, config: { dbname: "shop" } };
     return resolveTableName(

@@ -10,8 +10,9 @@ const written = new WeakMap<JsonObject, string>();
 
 /** Serializes an entry without its canvas position. */
 function said(value: JsonObject): string {
-  const isTold = ([name]: [string, unknown]) => !SEEN_ONLY.includes(name);
-  const found = written.get(value) ?? printExact(Object.fromEntries(Object.entries(value).filter(isTold)));
+  const isReported = ([name]: [string, unknown]) => !SEEN_ONLY.includes(name);
+  const found =
+    written.get(value) ?? printExact(Object.fromEntries(Object.entries(value).filter(isReported)));
   written.set(value, found);
   return found;
 }

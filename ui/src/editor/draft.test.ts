@@ -7,7 +7,7 @@ import { move } from "./layout";
 
 const named = (name: string) => (document: JsonObject) => withMember(document, "name", name);
 
-test("letters of one word are undone together, and every other step by itself", () => {
+test("consecutive keystrokes are undone together, and other edits separately", () => {
   const draft = draftOf({ id: "w" });
   const { edit } = draft.getState();
   for (const name of ["a", "ab", "abc"]) edit(named(name), "/name");
@@ -25,7 +25,7 @@ test("letters of one word are undone together, and every other step by itself", 
   expect(draft.getState().document).toEqual({ id: "w" });
 });
 
-test("looking at a graph changes nothing; its first change gives every node a place", () => {
+test("viewing a graph changes nothing, and the first edit positions every node", () => {
   const document = { id: "w", nodes: [{ id: "a", type: "source" }], edges: [], buffer: { type: "ring" } };
   const draft = draftOf(document);
   expect(draft.getState().document).toBe(document);
@@ -35,7 +35,7 @@ test("looking at a graph changes nothing; its first change gives every node a pl
   expect(graphOf(changed).nodes.map((node) => node["x"])).toEqual([0, 352]);
 });
 
-test("a step back finds the nodes of before, also where only the picture gives them a place", () => {
+test("undo restores the same node objects, including auto-positioned ones", () => {
   const nodes = ["a", "b", "c"].map((id) => ({ id, type: "filter" }));
   const draft = draftOf({ id: "w", nodes, edges: [{ source_id: "a", target_id: "b" }] });
   const seen = () => positionedGraphOf(draft.getState().document);

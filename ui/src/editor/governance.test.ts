@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { governanceOf, withGovernance } from "./governance";
 
-test("what is read is written back as it was", () => {
+test("schema settings round-trip", () => {
   for (const document of [
     { nodes: [] },
     { nodes: [], schema_type: "avro", schema: '"int"', schema_drift: "halt" },
@@ -12,12 +12,12 @@ test("what is read is written back as it was", () => {
   }
 });
 
-test("without a type nothing is left of the schema", () => {
+test("clearing the type removes all schema settings", () => {
   const document = { nodes: [], schema_type: "avro", schema: '"int"', schema_drift: "halt" };
   expect(withGovernance(document, { ...governanceOf(document), type: "" })).toEqual({ nodes: [] });
 });
 
-test("a registered schema is told apart from its version", () => {
+test("separates a registered schema's name from its version", () => {
   expect(governanceOf({ schema: "registry:orders@3" })).toMatchObject({
     type: "registry",
     schema: "orders",

@@ -28,13 +28,13 @@ const graph: Graph = {
 };
 const ends = ({ edges }: Graph) => edges.map((edge) => [edge.source_id, branchOf(edge), edge.target_id]);
 
-describe("the document", () => {
+describe("document", () => {
   const read = (text: string) => {
     const value = parseExact(text);
     return isObject(value) ? value : {};
   };
 
-  test("an edge may name its branch in three ways, and may have no id", () => {
+  test("an edge can name its branch in three ways and can omit its ID", () => {
     const { edges } = graphOf(
       read(`{"edges": [
         {"source_id": "a", "target_id": "b", "label": "true"},
@@ -50,20 +50,20 @@ describe("the document", () => {
     ]);
   });
 
-  test("what has no place in a picture is named, and not silently lost", () => {
+  test("invalid entries are reported, not silently dropped", () => {
     const odd = read('{"nodes": [{"id": "a", "type": "filter"}, {"id": "b"}], "edges": [{"id": "e"}]}');
     expect(invalidEntries(odd)).toEqual(["/nodes/1", "/edges/0"]);
   });
 
-  test("members that the editor does not know are kept, and numbers keep their digits (D13)", () => {
+  test("preserves unknown fields and exact numbers (D13)", () => {
     const odd = graphOf(read('{"nodes": [{"id": "a", "type": "filter", "tier": 9007199254740993}]}'));
     const wired = connect(odd, { from: "a", to: "a" });
     expect(printExact(wired.nodes[0]?.["tier"] ?? null)).toBe("9007199254740993");
   });
 });
 
-describe("wires", () => {
-  test("a wrong wire is refused with its reason (B2)", () => {
+describe("edges", () => {
+  test("rejects an invalid edge with a reason (B2)", () => {
     expect(connectionError(graph, { from: "out", to: "split" })).toContain("a sink cannot have outputs");
     expect(connectionError(graph, { from: "split", to: "in" })).toContain("a source cannot have inputs");
     expect(connectionError(graph, { from: "in", to: "in" })).toContain("itself");
@@ -72,14 +72,14 @@ describe("wires", () => {
     expect(connectionError(graph, { from: "split", to: "out", branch: "false" })).toBeUndefined();
   });
 
-  test("a circle is refused over any number of edges", () => {
+  test("rejects cycles of any length", () => {
     const longer = add(graph, { type: "filter" }, { from: "split", branch: "false" });
     expect(connectionError(longer.graph, { from: longer.id, to: "split" })).toContain("cycle");
   });
 });
 
-describe("changes", () => {
-  test("a node on an edge keeps both ends and the branch", () => {
+describe("edits", () => {
+  test("inserting a node keeps the edge's ends and branch", () => {
     expect(ends(insert(graph, "e2", { type: "mapping" }).graph)).toEqual([
       ["in", undefined, "split"],
       ["split", "true", "mapping"],
@@ -87,7 +87,7 @@ describe("changes", () => {
     ]);
   });
 
-  test("a condition on an edge sends on what is true", () => {
+  test("an inserted condition continues on its true branch", () => {
     expect(ends(insert(graph, "e1", { type: "condition" }).graph).at(-1)).toEqual([
       "condition",
       "true",
@@ -95,26 +95,26 @@ describe("changes", () => {
     ]);
   });
 
-  test("no edge is left hanging in the air", () => {
+  test("removing a node leaves no dangling edges", () => {
     const changed = remove(graph, new Set(["split"]), new Set());
     expect([changed.nodes.length, changed.edges.length]).toEqual([2, 0]);
   });
 
-  test("a node that gets another id keeps its edges", () => {
+  test("renaming a node keeps its edges", () => {
     expect(ends(rename(graph, "split", "by-size"))).toEqual([
       ["in", undefined, "by-size"],
       ["by-size", "true", "out"],
     ]);
   });
 
-  test("what is pasted has ids of its own, and the edges between", () => {
+  test("pasted nodes get new IDs and keep their edges", () => {
     const { graph: pasted, ids } = paste(graph, subgraph(graph, new Set(["split", "out"])));
     expect([...ids]).toEqual(["split-2", "out-2"]);
     expect(ends(pasted).at(-1)).toEqual(["split-2", "true", "out-2"]);
   });
 });
 
-test("a join names the nodes that lead to it, whatever they are called", () => {
+test("a join tracks its inputs across renames", () => {
   const node = (id: string, type: string) => ({ id, type });
   let both: Graph = { nodes: [node("a", "source"), node("b", "source"), node("j", "join")], edges: [] };
   both = connect(connect(both, { from: "b", to: "j" }), { from: "a", to: "j" });

@@ -41,18 +41,18 @@ function promised(over: Partial<GuaranteeInput> = {}): GuaranteeInput {
 
 const of = (id: string, over?: Partial<GuaranteeInput>) => guarantees(promised(over)).get(id);
 
-test("a pushed source with a file buffer is durable unless told otherwise", () => {
+test("a push source with a file buffer defaults to durable", () => {
   expect([level(promised()), level(promised({ buffer: "ring" }))]).toEqual(["durable", "delivered"]);
   expect(level(promised({ buffer: "nats" }))).toBe("replicated");
   expect(of("a")?.short).toBe("durable");
   expect(of("a", { acknowledge: "delivered" })?.short).toBe("delivered");
 });
 
-test("an edge promises what the sinks behind it do", () => {
+test("an edge has the guarantee of its downstream sinks", () => {
   expect([of("b")?.short, of("c")?.short]).toEqual(["effectively once", "at least once"]);
 });
 
-test("less than the workflow requires is refused, with the sink and what it lacks", () => {
+test("an unmet requirement names the sink and the missing guarantee", () => {
   const require = { repeats: "idempotent" };
   expect([of("b", { require })?.refused, of("c", { require })?.refused]).toEqual([
     undefined,
@@ -62,10 +62,10 @@ test("less than the workflow requires is refused, with the sink and what it lack
   expect(of("c", { require: { confirms: "durable" } })?.refused).toContain("requires durable");
 });
 
-test("an edge that leads to no sink says so", () => {
+test("flags an edge that reaches no sink", () => {
   expect(of("d")?.short).toBe("no sink");
 });
 
-test("what is not known is not promised", () => {
+test("an unknown guarantee is not claimed", () => {
   expect(of("b", { connectorOf: () => undefined })?.short).toBe("–");
 });

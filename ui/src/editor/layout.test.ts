@@ -15,14 +15,14 @@ const graph: Graph = {
 };
 const xs = ({ nodes }: Graph) => nodes.map((node) => positionOf(node)?.x);
 
-test("what nobody has placed is laid out in the order of its edges", () => {
+test("lays out unpositioned nodes in edge order", () => {
   const [a = 0, b = 0, c = 0] = xs(withPositions(graph));
   expect(a < b && b < c).toBe(true);
   const heap = { ...graph, nodes: graph.nodes.map((node) => ({ ...node, x: 0, y: 0 })) };
   expect(xs(withPositions(heap))).toEqual([a, b, c]);
 });
 
-test("what somebody has placed stays there; a new node comes behind the one that leads to it", () => {
+test("keeps existing positions and places a new node after its upstream node", () => {
   const own = { ...graph, nodes: graph.nodes.map((node, at) => ({ ...node, x: at * 500, y: 7 })) };
   expect(withPositions(own)).toBe(own);
   const there = withPositions(add(own, { type: "mapping" }, { from: "a" }).graph);
@@ -31,7 +31,7 @@ test("what somebody has placed stays there; a new node comes behind the one that
   expect(fresh).toBeGreaterThan(216);
 });
 
-test("a node on an edge gets room: what comes behind it moves, and nothing else", () => {
+test("inserting a node shifts only downstream nodes", () => {
   const tight = autoLayout(graph);
   const grown = insert(tight, "bc", { type: "mapping" });
   const [a = 0, b = 0, c = 0, fresh = 0] = xs(positionInserted(grown.graph, grown.id));
@@ -39,7 +39,7 @@ test("a node on an edge gets room: what comes behind it moves, and nothing else"
   expect(c - fresh).toBeGreaterThan(216);
 });
 
-test("wires of a condition do not cross: what is true stands above what is false", () => {
+test("a condition's true branch is placed above its false branch", () => {
   const split: Graph = {
     nodes: [
       { id: "in", type: "source" },

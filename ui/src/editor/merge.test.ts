@@ -10,7 +10,7 @@ const base = {
   edges: [edge("a", "b"), edge("b", "c")],
 };
 
-test("changes of different places are all in it", () => {
+test("merges changes to different paths", () => {
   const mine = { ...base, max_retries: 5, nodes: [...base.nodes, node("mine")] };
   const changed = node("b", { config: { where: "y", keep: true } });
   const theirs = { ...base, nodes: [node("a", { x: 7 }), changed, node("c"), node("theirs")] };
@@ -20,7 +20,7 @@ test("changes of different places are all in it", () => {
   expect(document["nodes"]).toEqual([node("a", { x: 7 }), changed, node("c"), node("theirs"), node("mine")]);
 });
 
-test("both change members of one node", () => {
+test("merges changes to different fields of one node", () => {
   const [a, c] = [node("a", { x: 1 }), node("c")];
   const of = (config: JsonObject) => ({ ...base, nodes: [a, node("b", { config }), c] });
   const { document, clashes } = mergeDocuments(
@@ -32,7 +32,7 @@ test("both change members of one node", () => {
   expect(document["nodes"]).toEqual([a, node("b", { config: { where: "theirs", keep: false } }), c]);
 });
 
-test("where both changed the same, mine holds and the place is named", () => {
+test("on conflict, keeps the local value and reports the path", () => {
   const mine = { ...base, name: "Mine", nodes: [node("a", { x: 2 }), ...base.nodes.slice(1)] };
   const theirs = { ...base, name: "Theirs", nodes: [node("a", { x: 3 }), ...base.nodes.slice(1)] };
   const { document, clashes } = mergeDocuments(base, mine, theirs);
@@ -40,7 +40,7 @@ test("where both changed the same, mine holds and the place is named", () => {
   expect(clashes).toEqual([["name"]]);
 });
 
-test("a node that one removed stays where the other led an edge to it", () => {
+test("restores a removed node that the other side connected", () => {
   const mine = { ...base, nodes: [...base.nodes, node("d")], edges: [...base.edges, edge("d", "c")] };
   const theirs = { ...base, nodes: base.nodes.slice(0, 2), edges: [edge("a", "b")] };
   const { document, clashes } = mergeDocuments(base, mine, theirs);
@@ -52,7 +52,7 @@ test("a node that one removed stays where the other led an edge to it", () => {
   ]);
 });
 
-test("what one removed and nobody changed is gone", () => {
+test("drops a node that one side removed and the other did not change", () => {
   const theirs = { ...base, nodes: base.nodes.slice(0, 2), edges: [edge("a", "b")] };
   const { document, clashes } = mergeDocuments(base, { ...base, name: "Mine" }, theirs);
   expect(clashes).toEqual([]);

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { minimapShape } from "./minimap";
 
-test("the overview holds every node, and nothing where there is none", () => {
+test("the minimap covers every node and is empty without nodes", () => {
   const nodes = [
     { id: "a", type: "source", x: -100, y: 0 },
     { id: "b", type: "sink", x: 300, y: 200 },

@@ -18,7 +18,7 @@ const document: JsonObject = {
   edges: [{ id: "a-b", source_id: "a", target_id: "b" }],
 };
 
-test("a note is a member of the document, and the last one takes that member with it", () => {
+test("notes are stored in the document, and removing the last one removes the field", () => {
   const { document: grown, ids } = addNotes(document, [note, note]);
   expect(ids).toEqual(["note-1", "note-2"]);
   expect((grown["notes"] as JsonObject[])[0]).toEqual({
@@ -32,7 +32,7 @@ test("a note is a member of the document, and the last one takes that member wit
   expect(removeNotes(grown, new Set(ids))).toEqual(document);
 });
 
-test("what was typed by hand is read as far as it goes, and what nobody knows of is kept", () => {
+test("parses handwritten notes leniently and preserves unknown fields", () => {
   const typed = parseExact('[{"id": "x", "text": 7, "by": "Ann", "colour": "url(x)"}, {"text": "no id"}, 3]');
   expect(notesIn(typed)).toEqual([{ id: "x", text: "7", x: 0, y: 0, width: 220, colour: "yellow" }]);
   const changed = changeNote({ notes: typed }, "x", { text: "8" });
@@ -40,7 +40,7 @@ test("what was typed by hand is read as far as it goes, and what nobody knows of
   expect(changed["notes"]).toHaveLength(3);
 });
 
-test("a note goes with the node that it stands next to, when the graph is tidied and when a part is copied", () => {
+test("a note follows its adjacent node on auto-layout and copy", () => {
   const above = { ...note, x: 900, y: 40 };
   const { document: grown } = addNotes(document, [above]);
   const tidied = withNotesAlong(onGraph(autoLayout))(grown);
@@ -52,7 +52,7 @@ test("a note goes with the node that it stands next to, when the graph is tidied
   expect(notesAt(graphOf(grown), notes, new Set(["a"]))).toEqual([]);
 });
 
-test("the letters of a note are undone together, and it is named among the changes", () => {
+test("typing in a note is one undo step, and the note appears in the change list", () => {
   const draft = draftOf(document);
   const { edit } = draft.getState();
   edit((before) => addNotes(before, [note]).document);

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { lineOf, namesOf, newIdOf, pathName, whereOf } from "./connection";
 
-test("sources and sinks of every kind say in a line where they read or write", () => {
+test("describes where each type of source and sink reads or writes", () => {
   const where = (type: string, config: Record<string, string>) => whereOf({ type, config });
   expect(where("webhook", { path: "/orders/" })).toBe("orders");
   expect(where("graphql", { path: "api/graphql/shop" })).toBe("shop");
@@ -20,19 +20,19 @@ test("sources and sinks of every kind say in a line where they read or write", (
   expect(where("stdout", {})).toBe("");
 });
 
-test("the name that something was given comes before where it is, and its id comes last", () => {
+test("prefers the name, then the location, then the ID", () => {
   const sink = { id: "7", type: "postgres", config: { table: "orders" } };
   expect(lineOf({ ...sink, name: "Big orders" })).toBe("Big orders");
   expect(lineOf(sink)).toBe("orders");
   expect(lineOf({ id: "screen", type: "stdout", config: {} })).toBe("screen");
 });
 
-test("the path of a source has one spelling, however it was pasted", () => {
+test("normalizes a pasted source path", () => {
   for (const path of ["orders/eu", "/orders/eu", "orders/eu/", "/api/webhooks/orders/eu"])
     expect(pathName(path, "webhook")).toBe("orders/eu");
 });
 
-test("what is made without an id is called after its name, or after what it is", () => {
+test("derives a default ID from the name or type", () => {
   const sink = { type: "postgres", config: { table: "public.orders" } };
   expect(newIdOf({ ...sink, name: "Big orders" })).toBe("big-orders");
   expect(newIdOf(sink)).toBe("postgres-public.orders");
@@ -40,7 +40,7 @@ test("what is made without an id is called after its name, or after what it is",
   expect(newIdOf({ type: "stdout", name: "注文", config: {} })).toBe("stdout");
 });
 
-test("in a list each is called by its name, and its id is told unless the node has made that up", () => {
+test("lists show the name, and the ID unless it is generated", () => {
   const sink = { type: "postgres", name: "Big orders", config: { table: "orders" } };
   expect(namesOf({ id: "lake", ...sink })).toEqual({ title: "Big orders", more: "lake · orders" });
   expect(namesOf({ id: "lake", ...sink, name: "" })).toEqual({ title: "lake", more: "orders" });

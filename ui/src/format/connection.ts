@@ -58,9 +58,9 @@ const MADE_UP = /^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/;
 /** The title and subtitle of a source or sink in a list. */
 export function namesOf(connection: Json): { readonly title: string; readonly more: string } {
   const id = scalar(member(connection, "id"));
-  const isTold = !MADE_UP.test(id);
-  const title = scalar(member(connection, "name")) || (isTold ? id : lineOf(connection));
-  const others = [isTold ? id : "", whereOf(connection)];
+  const isReported = !MADE_UP.test(id);
+  const title = scalar(member(connection, "name")) || (isReported ? id : lineOf(connection));
+  const others = [isReported ? id : "", whereOf(connection)];
   return { title, more: others.filter((each) => each !== "" && each !== title).join(" · ") };
 }
 

@@ -3,7 +3,7 @@ import { diffLines, excerpt } from "./diff";
 import { isObject, parseExact, printExact, scalar } from "./exact";
 import { childPointer, locate } from "./jsonLocation";
 
-test("D13: numbers keep their digits on the way through an editor", () => {
+test("D13: numbers keep their digits through the editor", () => {
   const text = '{\n  "id": 9007199254740993,\n  "price": 12.50,\n  "big": 1E400\n}';
   const value = parseExact(text);
   expect(printExact(value)).toBe(text);
@@ -11,7 +11,7 @@ test("D13: numbers keep their digits on the way through an editor", () => {
   expect(isObject(isObject(value) && value["id"])).toBe(false);
 });
 
-test("a comparison names what is gone, what is new and what stayed", () => {
+test("a diff marks removed, added and unchanged lines", () => {
   const lines = diffLines("a\nb\nc\nd", "a\nc\nx\nd");
   expect(lines.map((line) => `${line.kind} ${line.text}`)).toEqual([
     "same a",
@@ -30,7 +30,7 @@ test("a comparison names what is gone, what is new and what stayed", () => {
   expect(diffLines("a", "a").every((line) => line.kind === "same")).toBe(true);
 });
 
-test("far from a change lines are left out", () => {
+test("omits lines far from a change", () => {
   const before = Array.from({ length: 30 }, (_, at) => `line ${at}`);
   const after = before.with(15, "other");
   const shown = excerpt(diffLines(before.join("\n"), after.join("\n")));
@@ -39,7 +39,7 @@ test("far from a change lines are left out", () => {
   expect(shown).toHaveLength(2 + 2 + 6);
 });
 
-test("a pointer is found in the text, or what is around it", () => {
+test("locates a pointer or its nearest ancestor", () => {
   const text = '{\n  "nodes": [\n    {"id": "a/b"},\n    {"id": "c", "x~": 1}\n  ]\n}';
   const shown = (pointer: string) => {
     const place = locate(text, pointer);

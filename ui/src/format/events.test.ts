@@ -11,7 +11,7 @@ function streamed(...parts: (string | Uint8Array)[]): ReadableStream<Uint8Array>
   });
 }
 
-test("events that come in pieces are read whole, and signs of life are none", async () => {
+test("reassembles split events and ignores keep-alives", async () => {
   const letter = new TextEncoder().encode("ü");
   const stream = streamed(
     ": alive\n\nevent: messages\nda",

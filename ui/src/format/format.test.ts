@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { bytes, count, plural, rate } from "./numbers";
 import { absolute, ago, span } from "./time";
 
-test("numbers are exact below ten thousand, and what is unknown is no zero", () => {
+test("numbers are exact below 10,000, and unknown is not zero", () => {
   expect([count(9_999), count(12_345), count(4_310_000), count(null)]).toEqual([
     "9,999",
     "12.3 k",
@@ -19,7 +19,7 @@ test("numbers are exact below ten thousand, and what is unknown is no zero", () 
   expect([plural(1, "message"), plural(2, "message")]).toEqual(["1 message", "2 messages"]);
 });
 
-test("times have seconds and say their zone", () => {
+test("times include seconds and the time zone", () => {
   const at = Date.UTC(2026, 10, 25, 3, 4, 5);
   expect(absolute(at, "UTC")).toBe("2026-11-25 03:04:05 UTC");
   expect(absolute(at, "local")).toMatch(/^2026-11-2\d \d\d:\d\d:05 [+−]\d\d:\d\d$/);

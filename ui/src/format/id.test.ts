@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { freeId, idOf } from "./id";
 
-test("an id is made of a name, and what can be one stays as it is", () => {
+test("derives an ID from a name and keeps valid IDs unchanged", () => {
   for (const [name, id] of [
     ["Big orders", "big-orders"],
     ["  Größe & Maße (EU) ", "grosse-masse-eu"],
@@ -14,6 +14,6 @@ test("an id is made of a name, and what can be one stays as it is", () => {
   expect(idOf("a ".repeat(200))).toHaveLength(99);
 });
 
-test("ids are counted up until one is free", () => {
+test("appends a counter until the ID is free", () => {
   expect([freeId(["in"], "out"), freeId(["in", "in-2"], "in")]).toEqual(["out", "in-3"]);
 });

@@ -2,7 +2,7 @@ import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
 import { pathAt, pathOf } from "./path";
 
-test("a field is called as the manual calls it", () => {
+test("field paths match the manual's notation", () => {
   const manual = readFileSync("../docs/workflows.md", "utf8");
   const paths = [
     ["customer", "address", "city"],
@@ -13,7 +13,7 @@ test("a field is called as the manual calls it", () => {
   expect(pathAt("/items/0/sku")).toBe("items.0.sku");
 });
 
-test("what dots cannot name is a JSON pointer", () => {
+test("falls back to a JSON pointer if dots cannot express the path", () => {
   expect(pathOf(["/a", "b"])).toBe("/~1a/b");
   expect(pathOf(["a", ""])).toBe("/a/");
   expect(pathOf([])).toBe("");

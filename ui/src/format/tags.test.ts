@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { changeOf, retagged, tagsOf, withTheirTags } from "./tags";
 
-test("tags are added and removed; nothing else of a document is touched", () => {
+test("adds and removes tags without changing anything else", () => {
   const document = { id: "a", tags: ["eu", "old"], config: { rate: 1 } };
   expect(retagged(document, { add: ["eu", "billing"], remove: ["old"] })).toEqual({
     ...document,
@@ -12,13 +12,13 @@ test("tags are added and removed; nothing else of a document is touched", () => 
   expect(changeOf(["eu", "old"], ["eu", "billing"])).toEqual({ add: ["billing"], remove: ["old"] });
 });
 
-test("what is no list of texts is no tags", () => {
+test("ignores tags that are not an array of strings", () => {
   expect(tagsOf({ tags: "eu" })).toEqual([]);
   expect(tagsOf({ tags: ["eu", 7] })).toEqual(["eu"]);
   expect(tagsOf({})).toEqual([]);
 });
 
-test("an edit goes on top of tags that others have given, and of nothing else (D2)", () => {
+test("an edit merges with concurrent tag changes only (D2)", () => {
   const base = { id: "a", rate: 1 };
   const mine = { id: "a", rate: 2 };
   expect(withTheirTags(base, mine, { ...base, tags: ["eu"] })).toEqual({ ...mine, tags: ["eu"] });

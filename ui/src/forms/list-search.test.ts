@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { pageOf, readFilterSearch } from "./list-search";
 
-test("an address says what a list is narrowed to; what makes no sense there is left out", () => {
+test("parses list filters from the URL and ignores invalid values", () => {
   const given = {
     page: 3,
     search: 42,

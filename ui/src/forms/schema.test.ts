@@ -5,7 +5,7 @@ import { isStoredSecret, kindOf, resolveSchema, unknownKeys, withMember, type Sc
 
 const kind = (schema: Schema) => kindOf(schema, schema);
 
-test("every shape of the connectors' schemas has its field", () => {
+test("every shape in the connector schemas has an input", () => {
   expect(kind({ type: ["string", "null"] }).kind).toBe("text");
   expect(kind({ type: ["string", "null"], writeOnly: true }).kind).toBe("secret");
   expect(kind({ type: "integer", minimum: 1 }).kind).toBe("integer");
@@ -15,7 +15,7 @@ test("every shape of the connectors' schemas has its field", () => {
   expect(kind({}).kind).toBe("json");
 });
 
-test("a choice that may be null is a choice, and keeps the outer description", () => {
+test("a nullable enum is an enum and keeps the outer description", () => {
   const schema: Schema = {
     description: "outer",
     anyOf: [
@@ -33,7 +33,7 @@ test("a choice that may be null is a choice, and keeps the outer description", (
   expect(resolveSchema(schema, schema).description).toBe("outer");
 });
 
-test("objects are told apart by the member that is a constant in each", () => {
+test("variants are distinguished by their constant field", () => {
   const schema: Schema = {
     oneOf: [
       { type: "object", properties: { type: { const: "file" } } },
@@ -47,14 +47,14 @@ test("objects are told apart by the member that is a constant in each", () => {
   ]);
 });
 
-test("references are followed and do not go round for ever", () => {
+test("follows references without looping", () => {
   const schema = { $ref: "#/$defs/a", $defs: { a: { $ref: "#/$defs/a" } } } as Schema;
   expect(kind(schema).kind).toBe("json");
   const good = { $ref: "#/$defs/a", $defs: { a: { type: "boolean" } } } as Schema;
   expect(kind(good).kind).toBe("boolean");
 });
 
-test("D13: what a form does not know is kept, and numbers keep their digits", () => {
+test("D13: preserves unknown keys and exact numbers", () => {
   const schema: Schema = { type: "object", properties: { path: { type: "string" } } };
   const value = parseExact('{"path": "a", "later": 9007199254740993, "secret": {"$secret": "set"}}');
   expect(unknownKeys(schema, schema, value)).toEqual(["later", "secret"]);
@@ -65,12 +65,12 @@ test("D13: what a form does not know is kept, and numbers keep their digits", ()
   expect(withMember(changed, "path", undefined)).not.toHaveProperty("path");
 });
 
-test("D12: a kept secret is sent back as it was, and never its mask as a text", () => {
+test("D12: a stored secret is sent back as its marker, never as a string", () => {
   expect(isStoredSecret(parseExact('{"$secret": "set"}'))).toBe(true);
   expect(isStoredSecret("${env:KEY}")).toBe(false);
 });
 
-test("what is missing is said at the field where it is to be", () => {
+test("a missing field's error is attached to that field", () => {
   const found = { pointer: "/config", message: "`table` is missing", warning: false };
   expect(attachToFields([found])[0]?.pointer).toBe("/config/table");
   const other = { pointer: "/config/port", message: "`0` is less than 1", warning: false };

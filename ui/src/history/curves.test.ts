@@ -21,13 +21,13 @@ const history: History = {
   nodes: [],
 };
 
-test("counts become rates, the last step by what has passed of it, and what nobody knows stays a gap", () => {
+test("converts counts to rates, prorates the last interval and keeps gaps", () => {
   expect(rates(history, series.taken)).toEqual([1, 0, null, 1]);
   expect(rates({ ...history, until_ms: 245_000 }, series.taken).at(-1)).toBe(null);
   expect(timesOf(history)).toEqual([60, 120, 180, 240]);
 });
 
-test("the time before anything was known is left out, but for a little", () => {
+test("trims most of the range before the first data point", () => {
   const late = (values: (number | null)[]) => [...Array<null>(100).fill(null), ...values];
   const whole = Object.fromEntries(Object.entries(series).map(([name, values]) => [name, late(values)]));
   const shown = trimLeadingGap({ ...history, whole: whole as typeof series, sinks: {} });
@@ -36,7 +36,7 @@ test("the time before anything was known is left out, but for a little", () => {
   expect(trimLeadingGap(history)).toBe(history);
 });
 
-test("what never happened has no chart, and is said in words", () => {
+test("an all-zero series gets a note instead of a chart", () => {
   const { curves, calm } = curvesOf(history, (_, id) => id);
   expect(curves.map(({ key }) => key)).toEqual(["in", "out pg", "waiting", "lag", "latency", "dead"]);
   expect(calm).toEqual(["No errors."]);

@@ -12,7 +12,7 @@ const status = (workflow: string, sink: object, more: Partial<Status> = {}): Sta
   ...more,
 });
 
-test("a sink that is away says so once for each workflow that waits for it, the one in trouble first", () => {
+test("an unreachable sink is reported per workflow, most urgent first", () => {
   const uses = usageById("sinks", [status("calm", {}), status("stuck", away)], now).get("lake");
   expect(uses).toEqual([
     {
@@ -26,7 +26,7 @@ test("a sink that is away says so once for each workflow that waits for it, the 
   ]);
 });
 
-test("what a node has not said lately is not known, and what is stopped is in no trouble", () => {
+test("a stale status is unknown, and a stopped workflow is not a problem", () => {
   const old = status("old", away, { at_ms: now - 60_000 });
   const stopped = status("stopped", away, { state: "stopped" });
   const standings = usageById("sinks", [stopped, old], now)
@@ -35,7 +35,7 @@ test("what a node has not said lately is not known, and what is stopped is in no
   expect(standings).toEqual(["unknown", "stopped"]);
 });
 
-test("sources have their own troubles", () => {
+test("sources report their own errors", () => {
   const source = { id: "hook", type: "webhook", ...away };
   const uses = usageById("sources", [status("w", {}, { source })], now);
   expect([uses.get("hook")?.[0]?.health, uses.has("lake")]).toEqual(["stalled", false]);

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { HEALTH_STYLES } from "./states";
 import { HEALTH_LABELS } from "./summary";
 
-test("D18: no state is told by its colour alone: each has a shape and a word of its own", () => {
+test("D18: every state has its own shape and label, not only a color", () => {
   const looks = Object.values(HEALTH_STYLES);
   expect(new Set(looks.map((look) => look.shape)).size).toBe(looks.length);
   expect(new Set(Object.values(HEALTH_LABELS)).size).toBe(looks.length);

@@ -35,44 +35,44 @@ const said = (over: Partial<Status> = {}) => {
   return `${word}: ${detail}`;
 };
 
-describe("what is told of a workflow", () => {
-  test("a sink that refuses is named with since when, what waits, and that nothing is lost", () => {
+describe("workflow status summary", () => {
+  test("a failing sink is named with the duration, the backlog and that nothing is lost", () => {
     expect(said({ sinks: [sink("orders_pg", 8204, "the server refuses connections")] })).toBe(
       "Stalled: sink orders_pg failing for 4 min 0 s: the server refuses connections; 8,204 messages waiting, none lost",
     );
   });
 
-  test("a sink is called by the name that people gave it", () => {
+  test("uses a sink's display name", () => {
     const named = { ...seen({ sinks: [sink("orders_pg", 1, "away")] }), nameOf: () => "Big orders" };
     expect(summarize(named).detail).toMatch(/^sink “Big orders” failing for 4 min 0 s: away/);
   });
 
-  test("one of several sinks that refuses is a retry, not a standstill", () => {
+  test("one failing sink among several is retrying, not stalled", () => {
     expect(healthOf(seen({ sinks: [sink("a", 0), sink("b", 3, "away")] }))).toBe("retrying");
   });
 
-  test("what has just failed is being tried again before it is called a standstill", () => {
+  test("a new failure is retrying before it is stalled", () => {
     expect(healthOf(seen({ sinks: [sink("a", 3, "away", now - 1_000)] }))).toBe("retrying");
   });
 
-  test("running is never said of a node that has gone silent (D6)", () => {
+  test("a silent node is never shown as running (D6)", () => {
     expect(healthOf(seen({ at_ms: now - 11_000 }))).toBe("unknown");
   });
 
-  test("running is never said where the source gives nothing (D6)", () => {
+  test("a workflow with a failing source is never shown as running (D6)", () => {
     const gone = source({ blocked: "connection refused", blocked_since_ms: now - 60_000 });
     expect(said({ source: gone, reason: "source: connection refused" })).toBe(
       "Stalled: source hook failing for 1 min 0 s: connection refused; nothing waiting",
     );
   });
 
-  test("a full disk is a wait, and no failure (I8)", () => {
+  test("a full disk means waiting, not failed (I8)", () => {
     expect(said({ reason: "the source waits: the log is full", sinks: [sink("a", 7)] })).toBe(
       "Waiting: the source waits: the log is full; 7 messages waiting, none lost",
     );
   });
 
-  test("idle, failed and stopped are told apart", () => {
+  test("distinguishes idle, failed and stopped", () => {
     expect(said({ source: source({ newest_ms: now - 720_000 }) })).toBe(
       "Idle: no input for 12 min; nothing waiting",
     );
@@ -88,13 +88,13 @@ describe("what is told of a workflow", () => {
     });
   });
 
-  test("what is not known is not zero", () => {
+  test("an unknown backlog is not zero", () => {
     expect(summarize({ active: true, status: null, nowMs: now }).health).toBe("waiting");
     expect(summarize({ active: false, status: null, nowMs: now }).health).toBe("stopped");
     expect(said({ state: "failed", reason: "bad", sinks: [] })).toBe("Failed: bad");
   });
 
-  test("dead letters are not delivered, however little waits (D1)", () => {
+  test("dead letters are reported even without a backlog (D1)", () => {
     expect(said({ dead_letters: 0 })).toBe("Running: nothing waiting, none lost");
     expect(said({ dead_letters: 3 })).toBe("Running: nothing waiting, but 3 dead letters are undelivered");
     expect(said({ dead_letters: 1, source: source({ newest_ms: now - 720_000 }) })).toBe(
@@ -103,7 +103,7 @@ describe("what is told of a workflow", () => {
   });
 });
 
-test("a sink that somebody has paused is named, with what waits for it", () => {
+test("a paused sink is named with its backlog", () => {
   const paused = { ...sink("pg", 7), paused: true };
   const seen = { active: true, status: status({ sinks: [paused] }), nowMs: now, nameOf: () => "Orders DB" };
   expect(summarize(seen)).toMatchObject({
@@ -112,8 +112,8 @@ test("a sink that somebody has paused is named, with what waits for it", () => {
   });
 });
 
-describe("what holds a workflow up", () => {
-  test("each place with its reason, since when and how often, the source first", () => {
+describe("blocking errors", () => {
+  test("lists each error with its reason, start time and count, source first", () => {
     const found = causes(status({ source: source({ blocked: "gone" }), sinks: [sink("a", 1, "away")] }));
     expect(found).toEqual([
       { at: "source", id: "hook", reason: "gone" },
@@ -121,7 +121,7 @@ describe("what holds a workflow up", () => {
     ]);
   });
 
-  test("a failure has the code that says what to do", () => {
+  test("a failed workflow has an error code", () => {
     expect(causes(status({ state: "failed", reason: "bad", epoch: 3 }))[0]?.code).toBe("HMD-0010");
     expect(causes(status({ state: "failed", reason: "bad" }))[0]?.code).toBe("HMD-0011");
   });

@@ -11,7 +11,7 @@ const outage = {
   waiting: 18_204,
 } as const;
 
-test("an outage is one sentence: who, how long, why, and how much waited", () => {
+test("an outage shows the sink, duration, cause and peak backlog", () => {
   const nameOf = () => "Orders DB";
   expect(describeEvent(outage, nameOf)).toBe(
     "Sink Orders DB in orders: Unreachable for 29 min. Connection refused. Peak backlog: 18.2 k messages.",
@@ -21,14 +21,14 @@ test("an outage is one sentence: who, how long, why, and how much waited", () =>
   );
 });
 
-test("a restart and a takeover say who", () => {
+test("restarts and failovers name the nodes", () => {
   const away = { at_ms: 0, until_ms: 137_000, kind: "node_away", node: "n2", text: "killed" } as const;
   expect(describeEvent(away)).toBe("Node n2 down for 2 min 17 s: killed");
   const over = { at_ms: 0, kind: "workflow_taken_over", workflow: "orders", node: "n1", from: "n2" } as const;
   expect(describeEvent(over)).toBe("orders failed over from n2 to n1");
 });
 
-test("what is over says since when, and what lasts or was a moment does not", () => {
+test("only a finished interval has an end time", () => {
   const time = (ms: number) => `${ms / 1000}`;
   expect(describeEnd(outage, time)).toBe("Resolved at 1744");
   expect(describeEnd({ ...outage, kind: "node_away" }, time)).toBe("Back online at 1744");

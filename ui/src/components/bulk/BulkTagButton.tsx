@@ -24,8 +24,8 @@ interface Props {
 /** Adds or removes tags in bulk. */
 export function BulkTagButton({ kind, count, isBusy, onBegin }: Props) {
   const [change, setChange] = useState<TagChange>();
-  const may = useCan()("readTags");
-  if (!may) return null;
+  const can = useCan()("readTags");
+  if (!can) return null;
   const begin = ({ add, remove }: TagChange) => {
     setChange(undefined);
     if (add.length + remove.length === 0) return;

@@ -9,7 +9,7 @@ const turn = () => new Promise((resolve) => setTimeout(resolve));
 const job = () => useBulkJobs.getState().workflows;
 const { verb } = bulkText;
 
-test("D16: many are changed a few at a time, and none is left out of the report", async () => {
+test("D16: limits concurrency and reports every item", async () => {
   let [now, most] = [0, 0];
   await runBulkJob("workflows", verb.stop, ids, async (id): Promise<Outcome> => {
     most = Math.max(most, (now += 1));
@@ -26,7 +26,7 @@ test("D16: many are changed a few at a time, and none is left out of the report"
   ]);
 });
 
-test("D16: an order that is cancelled finishes what is under way and touches no more", async () => {
+test("D16: a canceled job finishes requests in flight and starts no more", async () => {
   const asked: string[] = [];
   await runBulkJob("workflows", verb.delete, ids, async (id) => {
     asked.push(id);
@@ -39,7 +39,7 @@ test("D16: an order that is cancelled finishes what is under way and touches no 
   expect(asked.length).toBeLessThan(ids.length);
 });
 
-test("a node that does not answer is not asked about all the others", async () => {
+test("aborts when the node is unreachable", async () => {
   let asked = 0;
   await runBulkJob("workflows", verb.start, ids, async () => {
     asked += 1;
@@ -50,7 +50,7 @@ test("a node that does not answer is not asked about all the others", async () =
   expect(job()).toMatchObject({ state: "cancelled", done: 0, broken: { status: 0 } });
 });
 
-test("what is asked for one list does not touch what is asked for another", async () => {
+test("jobs for different lists are independent", async () => {
   await Promise.all([
     runBulkJob("sources", verb.test, ["a", "b"], () => Promise.resolve({ came: "done" })),
     runBulkJob("sinks", verb.delete, ["c"], () => Promise.resolve({ came: "skipped", why: "used" })),

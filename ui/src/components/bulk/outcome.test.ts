@@ -8,7 +8,7 @@ const refused = (status: number, detail = "") =>
     (problem) => (problem.status === 409 ? "used" : undefined),
   );
 
-test("D16: what was to be expected is skipped, everything else has failed, each with its reason", async () => {
+test("D16: expected errors are skipped and others fail, each with a reason", async () => {
   expect(await attempt(() => Promise.resolve(DONE))).toEqual(DONE);
   expect(await refused(409, "sink `a` is used by `b`")).toEqual({ came: "skipped", why: "used" });
   expect(await refused(404)).toEqual({ came: "skipped", why: "already deleted" });
@@ -17,12 +17,12 @@ test("D16: what was to be expected is skipped, everything else has failed, each 
   expect(await refused(500)).toEqual({ came: "failed", why: "unknown reason" });
 });
 
-test("of a document that is refused it is told what is wrong with it", async () => {
+test("reports the specific validation error", async () => {
   const at = [{ pointer: "/tags", message: "at most 20", warning: false }];
   const problem = new Problem(422, { detail: "one value is not valid", errors: at });
   expect(await attempt(() => Promise.reject(problem))).toEqual({ came: "failed", why: "at most 20" });
 });
 
-test("whoever is logged out is not asked about all the others", async () => {
+test("aborts when the session has expired", async () => {
   await expect(refused(401)).rejects.toMatchObject({ status: 401 });
 });

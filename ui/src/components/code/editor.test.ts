@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { exactState } from "./Editor";
 
-test("D13: an editor gives back every character: line breaks, tabs, marks, digits", () => {
+test("D13: the editor round-trips line breaks, tabs, marks and digits", () => {
   const text = '\ufeff{"n": 9007199254740993,\r\n\t"a": "x\u2028\u0000"}\r\n\r';
   const state = exactState(text);
   expect(state.sliceDoc()).toBe(text);

@@ -10,9 +10,9 @@ import { ErrorAlert } from "../ErrorAlert";
 
 /** Toggles a favorite for the current user. */
 export const Star = memo(function Star({ kind, id }: { kind: ResourceKind; id: string }) {
-  const may = useCan()("readFavourites");
+  const can = useCan()("readFavourites");
   const client = useQueryClient();
-  const { data: favourites } = useQuery({ ...favoritesQuery, enabled: may });
+  const { data: favourites } = useQuery({ ...favoritesQuery, enabled: can });
   const isOn = favourites?.[kind].includes(id) ?? false;
   const mark = useMutation({
     mutationFn: (on: boolean) => setFavorite(kind, id, on),
@@ -20,7 +20,7 @@ export const Star = memo(function Star({ kind, id }: { kind: ResourceKind; id: s
       for (const queryKey of [favoritesQuery.queryKey, [kind]]) await client.invalidateQueries({ queryKey });
     },
   });
-  if (!may) return null;
+  if (!can) return null;
   return (
     <>
       <ActionButton

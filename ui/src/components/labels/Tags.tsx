@@ -26,9 +26,9 @@ export const Tags = memo(function Tags({
   /** Maximum tags shown. */
   most?: number;
 }) {
-  const may = useCan()("readTags");
+  const can = useCan()("readTags");
   const tags = tagsOf(of);
-  if (!may || tags.length === 0) return null;
+  if (!can || tags.length === 0) return null;
   return (
     <Group gap={4} role="group" aria-label={text.tags}>
       {tags.slice(0, most).map((tag) => (

@@ -19,7 +19,7 @@ interface Props {
 /** A list's filter controls. */
 export function Filters({ kind, search, go }: Props) {
   // A node that does not support tags does not support the other filters either.
-  const may = useCan()("readTags");
+  const can = useCan()("readTags");
   const isNarrow = Object.keys(omit(search, "page", "search")).length > 0;
   const set = (name: keyof FilterSearch, change: FilterSearch) =>
     go({ ...omit(search, "page", name), ...change });
@@ -30,7 +30,7 @@ export function Filters({ kind, search, go }: Props) {
         value={search.search}
         onChange={(next) => set("search", next === undefined ? {} : { search: next })}
       />
-      {may && (
+      {can && (
         <>
           <TagSelect kind={kind} chosen={search.tag} onChange={(tag) => set("tag", tag ? { tag } : {})} />
           {kind === "workflows" ? (

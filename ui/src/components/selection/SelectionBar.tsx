@@ -1,6 +1,6 @@
 import { Button, Checkbox, Group, Text } from "@mantine/core";
 import type { ReactNode } from "react";
-import { selectionText as words } from "../../text/selection";
+import { selectionText as strings } from "../../text/selection";
 import type { Column } from "../StackTable";
 import { NONE, toggled, type SelectedIds } from "./selectedIds";
 
@@ -24,7 +24,7 @@ export function SelectionBar({ picked, here, pick, more, children }: Props) {
       <Checkbox
         size="md"
         styles={{ label: { fontSize: "var(--mantine-font-size-sm)" } }}
-        label={words.here(here.length)}
+        label={strings.here(here.length)}
         checked={whole}
         indeterminate={onPage > 0 && !whole}
         onChange={() => pick(toggled(picked, here, !whole))}
@@ -32,10 +32,10 @@ export function SelectionBar({ picked, here, pick, more, children }: Props) {
       {picked.size > 0 && (
         <>
           <Text size="sm" role="status">
-            {words.selected(picked.size, onPage)}
+            {strings.selected(picked.size, onPage)}
           </Text>
           <Button variant="subtle" size="compact-sm" onClick={() => pick(NONE)}>
-            {words.clear}
+            {strings.clear}
           </Button>
         </>
       )}
@@ -62,12 +62,12 @@ export function checkboxColumn<T>({
 }): Column<T> {
   return {
     key: "select",
-    label: words.column,
+    label: strings.column,
     quiet: true,
     width: 44,
     cell: (row) => (
       <Checkbox
-        aria-label={words.one(nameOf(row))}
+        aria-label={strings.one(nameOf(row))}
         checked={picked.has(nameOf(row))}
         disabled={isFixed?.(row) ?? false}
         onChange={(event) => pick(toggled(picked, [nameOf(row)], event.currentTarget.checked))}

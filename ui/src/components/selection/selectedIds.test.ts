@@ -5,7 +5,7 @@ import { NONE, toggled, useSelectedIds } from "./selectedIds";
 
 const names = (...list: string[]) => new Set(list);
 
-test("D16: a selection dies with its filter, and does not come back with it", () => {
+test("D16: changing the filter clears the selection permanently", () => {
   const { result, rerender } = renderHook(({ filter }) => useSelectedIds(filter), {
     initialProps: { filter: "rejected" },
   });
@@ -17,7 +17,7 @@ test("D16: a selection dies with its filter, and does not come back with it", ()
   expect(result.current[0]).toEqual(NONE);
 });
 
-test("D16: the boxes of a page select that page", () => {
+test("D16: the page checkbox selects only that page", () => {
   expect(toggled(names("a/1"), ["a/2", "b/7"], true)).toEqual(names("a/1", "a/2", "b/7"));
   expect(toggled(names("a/1", "a/2"), ["a/1"], false)).toEqual(names("a/2"));
   expect(selectionText.here(50)).toBe("Select all 50 on this page");

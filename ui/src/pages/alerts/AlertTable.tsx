@@ -8,42 +8,42 @@ import { LinkAnchor } from "../../components/LinkAnchor";
 import { ServerMessage } from "../../components/ServerMessage";
 import { StackTable, type Column } from "../../components/StackTable";
 import { Ago, At } from "../../components/Time";
-import { alertsText as words } from "../../text/alerts";
+import { alertsText as strings } from "../../text/alerts";
 
 /** Node-level alert kinds. All others refer to a workflow. */
 const OF_NODES: readonly Alert["kind"][] = ["disk", "quota", "node_gone", "certificate"];
 
 export function AlertTable({ alerts }: { alerts: readonly Alert[] }) {
   const client = useQueryClient();
-  const may = useCan();
+  const can = useCan();
   const change = useMutation({
     mutationFn: ({ id, time }: { id: string; time?: string }) =>
       time === undefined ? unsilence(id) : silence(id, time),
     onSuccess: () => client.invalidateQueries({ queryKey: alertsQuery.queryKey }),
   });
   const columns: Column<Alert>[] = [
-    { key: "what", label: words.columns.what, cell: (alert) => <What alert={alert} /> },
+    { key: "what", label: strings.columns.what, cell: (alert) => <What alert={alert} /> },
     {
       key: "since",
-      label: words.columns.since,
+      label: strings.columns.since,
       width: 120,
       cell: (alert) => <Ago ms={alert.since_ms} />,
     },
     {
       key: "state",
-      label: words.columns.state,
+      label: strings.columns.state,
       width: 260,
       plain: true,
       cell: (alert) => <State alert={alert} />,
     },
     {
       key: "actions",
-      label: words.columns.actions,
+      label: strings.columns.actions,
       quiet: true,
       end: true,
       width: 140,
       cell: (alert) =>
-        may("silenceAlert") && (
+        can("silenceAlert") && (
           <Actions
             alert={alert}
             onChange={(time) => change.mutate({ id: alert.id, ...(time && { time }) })}
@@ -53,7 +53,7 @@ export function AlertTable({ alerts }: { alerts: readonly Alert[] }) {
   ];
   return (
     <>
-      <StackTable label={words.title} rows={alerts} columns={columns} rowKey={(alert) => alert.id} />
+      <StackTable label={strings.title} rows={alerts} columns={columns} rowKey={(alert) => alert.id} />
       {change.error && <ErrorAlert error={change.error} />}
     </>
   );
@@ -79,16 +79,16 @@ function State({ alert }: { alert: Alert }) {
   return (
     <Group gap="xs">
       {alert.solved_ms == null ? (
-        <Badge color="red">{words.lasts}</Badge>
+        <Badge color="red">{strings.lasts}</Badge>
       ) : (
         <>
-          <Badge color="gray">{words.over}</Badge>
+          <Badge color="gray">{strings.over}</Badge>
           <Ago ms={alert.solved_ms} />
         </>
       )}
       {until != null && until > now && (
         <Text size="sm" c="dimmed">
-          {words.silent} <At ms={until} />
+          {strings.silent} <At ms={until} />
         </Text>
       )}
     </Group>
@@ -99,19 +99,19 @@ function Actions({ alert, onChange }: { alert: Alert; onChange: (time?: string) 
   const now = useNow();
   if ((alert.silenced_until_ms ?? 0) > now)
     return (
-      <Button size="xs" variant="default" aria-label={words.speakOf(alert.id)} onClick={() => onChange()}>
-        {words.speak}
+      <Button size="xs" variant="default" aria-label={strings.speakOf(alert.id)} onClick={() => onChange()}>
+        {strings.speak}
       </Button>
     );
   return (
     <Menu position="bottom-end">
       <Menu.Target>
-        <Button size="xs" variant="default" aria-label={words.silenceOf(alert.id)}>
-          {words.silence}
+        <Button size="xs" variant="default" aria-label={strings.silenceOf(alert.id)}>
+          {strings.silence}
         </Button>
       </Menu.Target>
       <Menu.Dropdown>
-        {words.times.map(({ time, label }) => (
+        {strings.times.map(({ time, label }) => (
           <Menu.Item key={time} onClick={() => onChange(time)}>
             {label}
           </Menu.Item>

@@ -7,21 +7,21 @@ import { StackTable, type Column } from "../../components/StackTable";
 import { Ago } from "../../components/Time";
 import { alertsText } from "../../text/alerts";
 
-const words = alertsText.notices;
+const strings = alertsText.notices;
 const COLOURS = { waits: "yellow", sent: "teal", given_up: "red" } as const;
 
 /** Sent notifications and their delivery status. */
 export function NotificationHistory() {
   const query = useQuery(noticesQuery);
   return (
-    <Stack gap="xs" component="section" aria-label={words.title}>
-      <Title order={2}>{words.title}</Title>
+    <Stack gap="xs" component="section" aria-label={strings.title}>
+      <Title order={2}>{strings.title}</Title>
       <Loaded query={query}>
         {({ data }) =>
           data.length === 0 ? (
-            <Text c="dimmed">{words.none}</Text>
+            <Text c="dimmed">{strings.none}</Text>
           ) : (
-            <StackTable label={words.title} rows={data} columns={COLUMNS} rowKey={(notice) => notice.id} />
+            <StackTable label={strings.title} rows={data} columns={COLUMNS} rowKey={(notice) => notice.id} />
           )
         }
       </Loaded>
@@ -30,11 +30,11 @@ export function NotificationHistory() {
 }
 
 const COLUMNS: Column<Notice>[] = [
-  { key: "at", label: words.columns.at, width: 120, cell: (notice) => <Ago ms={notice.at_ms} /> },
-  { key: "text", label: words.columns.text, cell: (notice) => <NotificationText notice={notice} /> },
+  { key: "at", label: strings.columns.at, width: 120, cell: (notice) => <Ago ms={notice.at_ms} /> },
+  { key: "text", label: strings.columns.text, cell: (notice) => <NotificationText notice={notice} /> },
   {
     key: "ways",
-    label: words.columns.ways,
+    label: strings.columns.ways,
     plain: true,
     cell: (notice) => <ChannelBadges notice={notice} />,
   },
@@ -46,9 +46,9 @@ function NotificationText({ notice }: { notice: Notice }) {
   if (!first) return null;
   return (
     <Text size="sm">
-      {words.what[first.what]}
+      {strings.what[first.what]}
       <ServerMessage>{first.text}</ServerMessage>
-      {more > 0 && words.more(more)}
+      {more > 0 && strings.more(more)}
     </Text>
   );
 }
@@ -57,9 +57,9 @@ function ChannelBadges({ notice }: { notice: Notice }) {
   return (
     <Group gap={6}>
       {notice.deliveries.map(({ channel, state, error }) => (
-        <Tooltip key={channel} label={error ?? words.states[state]}>
+        <Tooltip key={channel} label={error ?? strings.states[state]}>
           <Badge color={COLOURS[state]} variant="light" tabIndex={0}>
-            {`${alertsText.channels[channel]}: ${words.states[state]}`}
+            {`${alertsText.channels[channel]}: ${strings.states[state]}`}
           </Badge>
         </Tooltip>
       ))}

@@ -11,7 +11,7 @@ import { ErrorAlert } from "../../components/ErrorAlert";
 import { Loading } from "../../components/Loaded";
 import { Page } from "../../components/Page";
 import { saveFile } from "../../components/saveFile";
-import { audit as words } from "../../text/audit";
+import { audit as strings } from "../../text/audit";
 import { text } from "../../text/en";
 import { Entries } from "./Entries";
 import { Filter } from "./Filter";
@@ -19,10 +19,10 @@ import { filterOf, type AuditSearch } from "./search";
 
 /** The audit log, newest first. */
 export function AuditPage() {
-  const may = useCan();
-  if (may("listAudit")) return <Journal />;
+  const can = useCan();
+  if (can("listAudit")) return <Journal />;
   return (
-    <Page title={words.title}>
+    <Page title={strings.title}>
       <Alert color="gray" icon={<IconLock />} title={text.state.denied}>
         {text.state.deniedHint("Administrator")}
       </Alert>
@@ -39,15 +39,15 @@ function Journal() {
   const save = () => saveFile("audit.json", `${stringify(entries, undefined, 2) ?? ""}\n`);
   return (
     <Page
-      title={words.title}
+      title={strings.title}
       actions={
         <>
           <Button variant="default" loading={query.isRefetching} onClick={() => void query.refetch()}>
-            {words.refresh}
+            {strings.refresh}
           </Button>
           {entries.length > 0 && (
             <Button variant="default" onClick={save}>
-              {words.export}
+              {strings.export}
             </Button>
           )}
         </>
@@ -67,13 +67,13 @@ function Journal() {
                 loading={query.isFetchingNextPage}
                 onClick={() => void query.fetchNextPage()}
               >
-                {words.older}
+                {strings.older}
               </Button>
             ) : (
-              <Text size="sm">{words.all}</Text>
+              <Text size="sm">{strings.all}</Text>
             )}
             <Text size="sm" c="dimmed" role="status">
-              {words.shown(grouped(entries.length))}
+              {strings.shown(grouped(entries.length))}
             </Text>
           </Group>
         </Stack>
@@ -85,10 +85,10 @@ function Journal() {
 }
 
 function None({ isNarrow, go }: { isNarrow: boolean; go: (search: AuditSearch) => void }) {
-  if (!isNarrow) return <Empty title={words.none}>{words.noneHint}</Empty>;
+  if (!isNarrow) return <Empty title={strings.none}>{strings.noneHint}</Empty>;
   return (
     <Empty
-      title={words.noMatch}
+      title={strings.noMatch}
       action={
         <Button variant="light" onClick={() => go({})}>
           {text.state.clear}

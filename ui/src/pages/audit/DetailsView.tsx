@@ -3,14 +3,14 @@ import type { JsonChange } from "../../format/changes";
 import { bytes } from "../../format/numbers";
 import { Facts } from "../../components/Facts";
 import { StackTable, type Column } from "../../components/StackTable";
-import { audit as words } from "../../text/audit";
+import { audit as strings } from "../../text/audit";
 import type { Details } from "./changes";
 
 function Value({ json, sign }: { json: string | undefined; sign: string }) {
   if (json === undefined)
     return (
       <Text span size="xs" c="dimmed">
-        {words.absent}
+        {strings.absent}
       </Text>
     );
   return (
@@ -23,18 +23,22 @@ function Value({ json, sign }: { json: string | undefined; sign: string }) {
 
 const POINTER: Column<JsonChange> = {
   key: "pointer",
-  label: words.pointer,
+  label: strings.pointer,
   cell: (change) =>
-    change.pointer === "" ? words.whole : <Code style={{ overflowWrap: "anywhere" }}>{change.pointer}</Code>,
+    change.pointer === "" ? (
+      strings.whole
+    ) : (
+      <Code style={{ overflowWrap: "anywhere" }}>{change.pointer}</Code>
+    ),
 };
 const WAS: Column<JsonChange> = {
   key: "was",
-  label: words.was,
+  label: strings.was,
   cell: (change) => <Value json={change.was} sign="−" />,
 };
 const IS: Column<JsonChange> = {
   key: "is",
-  label: words.is,
+  label: strings.is,
   cell: (change) => <Value json={change.is} sign="+" />,
 };
 
@@ -48,22 +52,22 @@ export function DetailsView({ details }: { details: Details }) {
       {changed.length > 0 && (
         <>
           <Text size="xs" c="dimmed">
-            {isBoth ? words.diff : hasAfter ? words.made : words.gone}
+            {isBoth ? strings.diff : hasAfter ? strings.made : strings.gone}
           </Text>
           <StackTable
-            label={words.diff}
+            label={strings.diff}
             rows={changed}
             columns={columns}
             rowKey={(change) => change.pointer}
           />
         </>
       )}
-      {isBoth && changed.length === 0 && <Text size="sm">{words.same}</Text>}
+      {isBoth && changed.length === 0 && <Text size="sm">{strings.same}</Text>}
       {others.length > 0 && (
         <Facts
           facts={others.map(([name, value]) => [
             name,
-            name === "left_out_bytes" ? words.leftOut(bytes(Number(value))) : value,
+            name === "left_out_bytes" ? strings.leftOut(bytes(Number(value))) : value,
           ])}
         />
       )}

@@ -4,7 +4,7 @@ import type { AuditEntry } from "../../api/audit";
 import { LinkAnchor } from "../../components/LinkAnchor";
 import { StackTable, type Column } from "../../components/StackTable";
 import { At } from "../../components/Time";
-import { audit as words } from "../../text/audit";
+import { audit as strings } from "../../text/audit";
 import { detailsOf } from "./changes";
 import { DetailsView } from "./DetailsView";
 
@@ -21,7 +21,7 @@ export function Entries({ entries }: { entries: readonly AuditEntry[] }) {
   const columns: Column<AuditEntry>[] = [
     {
       key: "what",
-      label: words.what,
+      label: strings.what,
       cell: (entry) => (
         <LinkAnchor
           to="/audit"
@@ -36,7 +36,7 @@ export function Entries({ entries }: { entries: readonly AuditEntry[] }) {
     },
     {
       key: "on",
-      label: words.on,
+      label: strings.on,
       plain: true,
       cell: (entry) => (
         <Text span size="sm" style={{ overflowWrap: "anywhere" }}>
@@ -56,12 +56,12 @@ export function Entries({ entries }: { entries: readonly AuditEntry[] }) {
     },
     {
       key: "who",
-      label: words.who,
+      label: strings.who,
       plain: true,
       cell: (entry) =>
         entry.user === "" ? (
           <Text span size="sm" c="dimmed">
-            {words.theNode}
+            {strings.theNode}
           </Text>
         ) : (
           <LinkAnchor
@@ -76,7 +76,7 @@ export function Entries({ entries }: { entries: readonly AuditEntry[] }) {
     },
     {
       key: "where",
-      label: words.where,
+      label: strings.where,
       plain: true,
       cell: (entry) => (
         <Text span size="sm" c="dimmed">
@@ -84,10 +84,10 @@ export function Entries({ entries }: { entries: readonly AuditEntry[] }) {
         </Text>
       ),
     },
-    { key: "time", label: words.time, plain: true, width: 220, cell: (entry) => <At ms={entry.at} /> },
+    { key: "time", label: strings.time, plain: true, width: 220, cell: (entry) => <At ms={entry.at} /> },
     {
       key: "details",
-      label: words.details,
+      label: strings.details,
       quiet: true,
       end: true,
       width: 90,
@@ -96,7 +96,7 @@ export function Entries({ entries }: { entries: readonly AuditEntry[] }) {
   ];
   return (
     <StackTable
-      label={words.title}
+      label={strings.title}
       rows={entries}
       columns={columns}
       rowKey={keyOf}
@@ -115,10 +115,10 @@ function Opener(props: { entry: AuditEntry; open: boolean; onClick: (key: string
       size="compact-xs"
       variant="default"
       aria-expanded={open}
-      aria-label={`${open ? words.hide : words.details}: ${entry.action} ${entry.entity_id}`}
+      aria-label={`${open ? strings.hide : strings.details}: ${entry.action} ${entry.entity_id}`}
       onClick={() => onClick(keyOf(entry))}
     >
-      {open ? words.hide : words.details}
+      {open ? strings.hide : strings.details}
     </Button>
   );
 }

@@ -3,7 +3,7 @@ import { useState } from "react";
 import { useZone } from "../../app/clock";
 import { parseTime } from "../../format/parseTime";
 import { absolute, type Zone } from "../../format/time";
-import { audit as words } from "../../text/audit";
+import { audit as strings } from "../../text/audit";
 import { text } from "../../text/en";
 import { timeText } from "../../text/units";
 import type { AuditSearch } from "./search";
@@ -40,7 +40,7 @@ export function Filter({ search, go }: { search: AuditSearch; go: (search: Audit
   return (
     <form
       role="search"
-      aria-label={words.filter}
+      aria-label={strings.filter}
       onSubmit={(event) => {
         event.preventDefault();
         apply();
@@ -52,8 +52,8 @@ export function Filter({ search, go }: { search: AuditSearch; go: (search: Audit
           return (
             <TextInput
               key={name}
-              label={isTime ? timeText[name] : words[name]}
-              title={isTime ? timeText.hint : words.exact}
+              label={isTime ? timeText[name] : strings[name]}
+              title={isTime ? timeText.hint : strings.exact}
               placeholder={isTime ? timeText.shape : undefined}
               value={typed[name]}
               w={{ base: "calc(50% - 6px)", xs: isTime ? 190 : 140 }}
@@ -67,7 +67,7 @@ export function Filter({ search, go }: { search: AuditSearch; go: (search: Audit
           );
         })}
         <Group gap="xs">
-          <Button type="submit">{words.apply}</Button>
+          <Button type="submit">{strings.apply}</Button>
           {Object.keys(search).length > 0 && (
             <Button variant="subtle" onClick={() => go({})}>
               {text.state.clear}

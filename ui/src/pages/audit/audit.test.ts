@@ -9,7 +9,7 @@ import { auditSearch } from "./search";
 const PAGE =
   '{"data":[{"sequence":7,"at":"2026-11-25T03:04:05Z","user":"ann","action":"sink.update","entity_kind":"sink","entity_id":"pg","details":{"before":{"id":9007199254740993,"x":[1,2]},"after":{"id":9007199254740995,"x":[1,3,4],"n/a":null},"address":"10.0.0.1"}}],"next":7}';
 
-test("D13: numbers in details keep their digits, in the list and in the export", () => {
+test("D13: details keep exact numbers in the list and the export", () => {
   const page = auditPage(PAGE);
   expect([page.data[0]?.sequence, page.next]).toEqual([7, 7]);
   expect(stringify({ data: page.data, next: page.next })).toBe(PAGE);
@@ -27,7 +27,7 @@ test("D13: numbers in details keep their digits, in the list and in the export",
   });
 });
 
-test("a value beside its former one is a change; the rest is said as it is", () => {
+test("a value with a previous value is a change, and the rest is shown as is", () => {
   const details = detailsOf({ role_before: "Viewer", role: "Editor", disabled: false, reason: "gone" });
   expect(details.changed).toEqual([{ pointer: "/role", was: '"Viewer"', is: '"Editor"' }]);
   expect(details.others).toEqual([
@@ -37,11 +37,11 @@ test("a value beside its former one is a change; the rest is said as it is", () 
   expect(detailsOf(null).others).toEqual([]);
 });
 
-test("a list that became an object is one change", () => {
+test("an array replaced by an object is one change", () => {
   expect(changes({ a: [1] }, { a: { 0: 1 } })).toEqual([{ pointer: "/a", was: "[1]", is: '{"0":1}' }]);
 });
 
-test("times are taken as RFC 3339, as pages show them, and as seconds since 1970", () => {
+test("parses RFC 3339, the display format and Unix seconds", () => {
   const at = Date.UTC(2026, 10, 25, 3, 4, 5);
   for (const text of [
     "2026-11-25T03:04:05Z",
@@ -60,7 +60,7 @@ test("times are taken as RFC 3339, as pages show them, and as seconds since 1970
     expect([text, parseTime(text, "UTC")]).toEqual([text, undefined]);
 });
 
-test("an address is taken over as far as it makes sense", () => {
+test("parses the URL state and ignores invalid values", () => {
   expect(auditSearch({ user: "ann", id: 7, from: 1, until: "x", kind: "" })).toEqual({
     user: "ann",
     id: "7",

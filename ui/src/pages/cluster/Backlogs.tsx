@@ -11,7 +11,7 @@ import { ActionButton } from "../../components/Action";
 import { LinkAnchor } from "../../components/LinkAnchor";
 import { StackTable, type Column } from "../../components/StackTable";
 import { Ago } from "../../components/Time";
-import { cluster as words } from "../../text/cluster";
+import { cluster as strings } from "../../text/cluster";
 import { byUrgency, messagesOf, backlogStateOf } from "./status";
 
 const LOOKS = {
@@ -25,7 +25,7 @@ function Standing({ backlog }: { backlog: Backlog }) {
   const { color, shape } = LOOKS[health];
   return (
     <Badge variant="outline" tt="none" color={color} leftSection={<span aria-hidden>{shape}</span>}>
-      {words[health]}
+      {strings[health]}
     </Badge>
   );
 }
@@ -33,30 +33,30 @@ function Standing({ backlog }: { backlog: Backlog }) {
 /** Backlogs on disk. Orphaned streams come first, because they need attention. */
 export function Backlogs({ backlogs }: { backlogs: readonly Backlog[] }) {
   const [losing, setLosing] = useState<Backlog>();
-  if (backlogs.length === 0) return <Empty title={words.noBacklogs}>{words.noBacklogsHint}</Empty>;
+  if (backlogs.length === 0) return <Empty title={strings.noBacklogs}>{strings.noBacklogsHint}</Empty>;
   const stranded = backlogs.filter((backlog) => backlogStateOf(backlog) === "stranded");
   const columns: Column<Backlog>[] = [
     {
       key: "workflow",
-      label: words.workflow,
+      label: strings.workflow,
       cell: (backlog) => (
         <LinkAnchor to="/workflows/$id" params={{ id: backlog.workflow }} fw={600} size="sm">
           {backlog.workflow}
         </LinkAnchor>
       ),
     },
-    { key: "state", label: words.state, cell: (backlog) => <Standing backlog={backlog} /> },
-    { key: "node", label: words.owner, cell: (backlog) => backlog.node },
-    { key: "messages", label: words.messages, end: true, cell: (backlog) => grouped(backlog.messages) },
-    { key: "reported", label: words.reported, cell: (backlog) => <Ago ms={backlog.reported_ms} /> },
+    { key: "state", label: strings.state, cell: (backlog) => <Standing backlog={backlog} /> },
+    { key: "node", label: strings.owner, cell: (backlog) => backlog.node },
+    { key: "messages", label: strings.messages, end: true, cell: (backlog) => grouped(backlog.messages) },
+    { key: "reported", label: strings.reported, cell: (backlog) => <Ago ms={backlog.reported_ms} /> },
     {
       key: "stream",
-      label: words.stream,
+      label: strings.stream,
       cell: (backlog) => <Code style={{ overflowWrap: "anywhere" }}>{backlog.stream}</Code>,
     },
     {
       key: "actions",
-      label: words.actions,
+      label: strings.actions,
       quiet: true,
       end: true,
       cell: (backlog) =>
@@ -69,7 +69,7 @@ export function Backlogs({ backlogs }: { backlogs: readonly Backlog[] }) {
             color="red"
             onClick={() => setLosing(backlog)}
           >
-            {words.lose}
+            {strings.lose}
           </ActionButton>
         ),
     },
@@ -81,13 +81,13 @@ export function Backlogs({ backlogs }: { backlogs: readonly Backlog[] }) {
           color="red"
           variant="outline"
           icon={<IconAlertTriangle />}
-          title={words.strandedSum(stranded.length, messagesOf(stranded))}
+          title={strings.strandedSum(stranded.length, messagesOf(stranded))}
         >
-          {words.backlogsHint}
+          {strings.backlogsHint}
         </Alert>
       )}
       <StackTable
-        label={words.backlogs}
+        label={strings.backlogs}
         rows={byUrgency(backlogs)}
         columns={columns}
         rowKey={(backlog) => `${backlog.node} ${backlog.workflow} ${backlog.stream}`}
@@ -106,7 +106,7 @@ function DeclareLostDialog({ backlog, onClose }: { backlog: Backlog; onClose: ()
   const change = useMutation({
     mutationFn: () => declareLost({ workflow, stream, reason: reason.trim() }),
     onSuccess: () => {
-      notifications.show({ message: words.loseDone(workflow) });
+      notifications.show({ message: strings.loseDone(workflow) });
       onClose();
     },
     onSettled: () => client.invalidateQueries({ queryKey: ["backlogs"] }),
@@ -114,8 +114,8 @@ function DeclareLostDialog({ backlog, onClose }: { backlog: Backlog; onClose: ()
   return (
     <Confirm
       danger
-      title={words.loseTitle(workflow)}
-      submit={words.lose}
+      title={strings.loseTitle(workflow)}
+      submit={strings.lose}
       typed={workflow}
       pending={change.isPending}
       error={change.error}
@@ -126,19 +126,19 @@ function DeclareLostDialog({ backlog, onClose }: { backlog: Backlog; onClose: ()
       onClose={onClose}
     >
       <Text size="sm">
-        {messages == null ? words.loseUnknown(node) : words.loseEffect(grouped(messages), node)}
+        {messages == null ? strings.loseUnknown(node) : strings.loseEffect(grouped(messages), node)}
       </Text>
       <Code block style={{ whiteSpace: "pre-wrap", overflowWrap: "anywhere" }}>
         {stream}
       </Code>
       <Textarea
-        label={words.reason}
-        description={words.reasonHint}
+        label={strings.reason}
+        description={strings.reasonHint}
         value={reason}
         maxLength={1000}
         autosize
         minRows={2}
-        error={isMissing && reason.trim() === "" ? words.reasonMissing : undefined}
+        error={isMissing && reason.trim() === "" ? strings.reasonMissing : undefined}
         onChange={(event) => setReason(event.currentTarget.value)}
       />
     </Confirm>

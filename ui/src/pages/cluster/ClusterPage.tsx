@@ -7,7 +7,7 @@ import { useNow } from "../../app/clock";
 import { span } from "../../format/time";
 import { Loaded } from "../../components/Loaded";
 import { Page } from "../../components/Page";
-import { cluster as words } from "../../text/cluster";
+import { cluster as strings } from "../../text/cluster";
 import { Backlogs } from "./Backlogs";
 import { Leases } from "./Leases";
 import { Nodes } from "./Nodes";
@@ -27,7 +27,7 @@ export function ClusterPage() {
     isSilent && query.data !== undefined ? { ...query, error: null } : query;
   return (
     <Page
-      title={words.title}
+      title={strings.title}
       actions={
         <div role="status" aria-live="polite">
           {isSilent && <Silent sinceMs={cluster.dataUpdatedAt} />}
@@ -39,20 +39,20 @@ export function ClusterPage() {
           {(found) => (
             <>
               <Quorum cluster={found} />
-              <Section title={words.nodes}>
+              <Section title={strings.nodes}>
                 <Nodes cluster={found} heardAtMs={cluster.dataUpdatedAt} backlogs={backlogs.data?.data} />
               </Section>
               <NodeHistory members={found.members} />
             </>
           )}
         </Loaded>
-        <Section title={words.workers}>
+        <Section title={strings.workers}>
           <Loaded query={quiet(workers)}>{(found) => <Workers workers={found.data} />}</Loaded>
         </Section>
-        <Section title={words.leases}>
+        <Section title={strings.leases}>
           <Leases quiet={quiet} />
         </Section>
-        <Section title={words.backlogs}>
+        <Section title={strings.backlogs}>
           <Loaded query={quiet(backlogs)}>{(found) => <Backlogs backlogs={found.data} />}</Loaded>
         </Section>
       </Stack>
@@ -73,7 +73,7 @@ function Silent({ sinceMs }: { sinceMs: number }) {
   const now = useNow();
   return (
     <Alert color="yellow" icon={<IconPlugConnectedX />} p="xs" data-testid="silent">
-      {words.silent(span(Math.max(now - sinceMs, 2_000)))}
+      {strings.silent(span(Math.max(now - sinceMs, 2_000)))}
     </Alert>
   );
 }
@@ -81,13 +81,13 @@ function Silent({ sinceMs }: { sinceMs: number }) {
 function Quorum({ cluster }: { cluster: Cluster }) {
   const known = [
     // A store without terms has no leader.
-    ...(cluster.term == null ? [] : [words.leader(cluster.leader), words.term(cluster.term)]),
-    words.askedOf(cluster.node),
+    ...(cluster.term == null ? [] : [strings.leader(cluster.leader), strings.term(cluster.term)]),
+    strings.askedOf(cluster.node),
   ].join(" ");
   if (!cluster.writable)
     return (
-      <Alert color="red" icon={<IconAlertTriangle />} title={words.readOnly} role="alert">
-        {[words.readOnlyHint, quorum(cluster), known].join(" ")}
+      <Alert color="red" icon={<IconAlertTriangle />} title={strings.readOnly} role="alert">
+        {[strings.readOnlyHint, quorum(cluster), known].join(" ")}
       </Alert>
     );
   return (

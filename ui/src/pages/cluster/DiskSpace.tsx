@@ -1,7 +1,7 @@
 import { Badge, Progress, Stack, Text } from "@mantine/core";
 import { bytes } from "../../format/numbers";
 import { isNearlyFull, usedFraction, type Disk } from "../../status/disk";
-import { cluster as words } from "../../text/cluster";
+import { cluster as strings } from "../../text/cluster";
 
 /** A node's free disk space, as text and as a bar. */
 export function DiskSpace({ disk }: { disk: Disk | null | undefined }) {
@@ -10,14 +10,14 @@ export function DiskSpace({ disk }: { disk: Disk | null | undefined }) {
   return (
     <Stack gap={4} maw={190}>
       <Text span size="sm">
-        {words.room(bytes(disk.free_bytes), bytes(disk.total_bytes))}
+        {strings.room(bytes(disk.free_bytes), bytes(disk.total_bytes))}
       </Text>
       <div aria-hidden>
         <Progress size="sm" value={usedFraction(disk) * 100} color={tight ? "red" : "teal"} />
       </div>
       {tight && (
         <Badge variant="outline" tt="none" color="red" leftSection={<span aria-hidden>◆</span>}>
-          {words.tight}
+          {strings.tight}
         </Badge>
       )}
     </Stack>

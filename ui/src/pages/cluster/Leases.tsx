@@ -8,7 +8,7 @@ import { LinkAnchor } from "../../components/LinkAnchor";
 import { Loaded } from "../../components/Loaded";
 import { StackTable, type Column } from "../../components/StackTable";
 import { At } from "../../components/Time";
-import { cluster as words } from "../../text/cluster";
+import { cluster as strings } from "../../text/cluster";
 
 type Workflow = Schemas["WorkflowView"];
 
@@ -18,7 +18,7 @@ const PAGE = 50;
 const COLUMNS: readonly Column<Workflow>[] = [
   {
     key: "workflow",
-    label: words.workflow,
+    label: strings.workflow,
     cell: (workflow) => (
       <LinkAnchor to="/workflows/$id" params={{ id: workflow.id }} fw={600} size="sm">
         {workflow.id}
@@ -27,11 +27,11 @@ const COLUMNS: readonly Column<Workflow>[] = [
   },
   {
     key: "owner",
-    label: words.owner,
-    cell: (workflow) => workflow.owner ?? workflow.owner_id ?? words.noOwner,
+    label: strings.owner,
+    cell: (workflow) => workflow.owner ?? workflow.owner_id ?? strings.noOwner,
   },
-  { key: "epoch", label: words.epoch, end: true, cell: (workflow) => workflow.epoch ?? "–" },
-  { key: "until", label: words.until, cell: (workflow) => <At ms={workflow.lease_until} /> },
+  { key: "epoch", label: strings.epoch, end: true, cell: (workflow) => workflow.epoch ?? "–" },
+  { key: "until", label: strings.until, cell: (workflow) => <At ms={workflow.lease_until} /> },
 ];
 
 interface Props {
@@ -50,11 +50,11 @@ export function Leases({ quiet }: Props) {
       {(list) => {
         const pages = Math.max(1, Math.ceil(list.total / PAGE));
         return list.total === 0 ? (
-          <Empty title={words.noLeases} />
+          <Empty title={strings.noLeases} />
         ) : (
           <>
             <StackTable
-              label={words.leases}
+              label={strings.leases}
               rows={list.data}
               columns={COLUMNS}
               rowKey={(workflow) => workflow.id}
@@ -63,13 +63,13 @@ export function Leases({ quiet }: Props) {
               <Group gap="xs">
                 {page > 1 && (
                   <Button size="xs" variant="default" onClick={() => go(page - 1)}>
-                    {words.before}
+                    {strings.before}
                   </Button>
                 )}
-                <Text size="sm">{words.page(page, pages)}</Text>
+                <Text size="sm">{strings.page(page, pages)}</Text>
                 {page < pages && (
                   <Button size="xs" variant="default" onClick={() => go(page + 1)}>
-                    {words.after}
+                    {strings.after}
                   </Button>
                 )}
               </Group>

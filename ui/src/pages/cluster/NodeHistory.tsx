@@ -3,7 +3,7 @@ import { useNavigate, useSearch } from "@tanstack/react-router";
 import type { Member } from "../../api/cluster";
 import { without } from "../../app/searchParams";
 import { HistoryPanel } from "../../history/HistoryPanel";
-import { cluster as words } from "../../text/cluster";
+import { cluster as strings } from "../../text/cluster";
 
 /** Metrics for the whole cluster or one node. */
 export function NodeHistory({ members }: { members: readonly Member[] }) {
@@ -13,10 +13,10 @@ export function NodeHistory({ members }: { members: readonly Member[] }) {
     <>
       {members.length > 1 && (
         <NativeSelect
-          label={words.pastOf}
+          label={strings.pastOf}
           w={240}
           value={node ?? ""}
-          data={[{ value: "", label: words.pastOfAll }, ...members.map(({ name }) => name)]}
+          data={[{ value: "", label: strings.pastOfAll }, ...members.map(({ name }) => name)]}
           onChange={(event) => {
             const { value } = event.currentTarget;
             const search = (before: object) => ({

@@ -8,7 +8,7 @@ import { Empty } from "../../components/Empty";
 import { ActionButton } from "../../components/Action";
 import { StackTable, type Column } from "../../components/StackTable";
 import { Ago } from "../../components/Time";
-import { cluster as words } from "../../text/cluster";
+import { cluster as strings } from "../../text/cluster";
 import { DiskSpace } from "./DiskSpace";
 import { hostsStore, messagesOf } from "./status";
 
@@ -26,11 +26,11 @@ const ROLE_COLORS: Readonly<Record<string, string>> = { leader: "teal", candidat
 /** Cluster members and their administrative actions. */
 export function Nodes({ cluster, heardAtMs, backlogs }: Props) {
   const [asked, setAsked] = useState<PendingAction>();
-  if (cluster.members.length === 0) return <Empty title={words.noNodes} />;
+  if (cluster.members.length === 0) return <Empty title={strings.noNodes} />;
   const columns: Column<Member>[] = [
     {
       key: "name",
-      label: words.name,
+      label: strings.name,
       cell: (member) => (
         <Group gap={6}>
           <Text span fw={600} size="sm" title={member.id}>
@@ -38,7 +38,7 @@ export function Nodes({ cluster, heardAtMs, backlogs }: Props) {
           </Text>
           {member.name === cluster.node && (
             <Text span size="xs" c="dimmed">
-              {words.here}
+              {strings.here}
             </Text>
           )}
         </Group>
@@ -46,7 +46,7 @@ export function Nodes({ cluster, heardAtMs, backlogs }: Props) {
     },
     {
       key: "role",
-      label: words.role,
+      label: strings.role,
       cell: (member) => (
         <Group gap={6}>
           <Badge variant="outline" tt="none" color={ROLE_COLORS[member.role] ?? "gray"}>
@@ -54,7 +54,7 @@ export function Nodes({ cluster, heardAtMs, backlogs }: Props) {
           </Badge>
           {hostsStore(cluster) && (
             <Text span size="xs" c="dimmed">
-              {member.voter ? words.voter : words.noVoter}
+              {member.voter ? strings.voter : strings.noVoter}
             </Text>
           )}
         </Group>
@@ -62,16 +62,16 @@ export function Nodes({ cluster, heardAtMs, backlogs }: Props) {
     },
     {
       key: "heard",
-      label: words.heard,
+      label: strings.heard,
       cell: (member) => <Ago ms={member.heard_ms_ago == null ? null : heardAtMs - member.heard_ms_ago} />,
     },
-    { key: "disk", label: words.disk, width: 190, cell: (member) => <DiskSpace disk={member.disk} /> },
-    { key: "address", label: words.address, cell: (member) => member.address || "–" },
-    { key: "version", label: words.version, cell: (member) => member.version ?? "–" },
+    { key: "disk", label: strings.disk, width: 190, cell: (member) => <DiskSpace disk={member.disk} /> },
+    { key: "address", label: strings.address, cell: (member) => member.address || "–" },
+    { key: "version", label: strings.version, cell: (member) => member.version ?? "–" },
   ];
   const actions: Column<Member> = {
     key: "actions",
-    label: words.actions,
+    label: strings.actions,
     quiet: true,
     end: true,
     cell: (member) => (
@@ -84,7 +84,7 @@ export function Nodes({ cluster, heardAtMs, backlogs }: Props) {
             variant="default"
             onClick={() => setAsked({ member, what: "lead" })}
           >
-            {words.lead}
+            {strings.lead}
           </ActionButton>
         )}
         <ActionButton
@@ -95,7 +95,7 @@ export function Nodes({ cluster, heardAtMs, backlogs }: Props) {
           color="red"
           onClick={() => setAsked({ member, what: "remove" })}
         >
-          {words.remove}
+          {strings.remove}
         </ActionButton>
       </Group>
     ),
@@ -104,7 +104,7 @@ export function Nodes({ cluster, heardAtMs, backlogs }: Props) {
   return (
     <>
       <StackTable
-        label={words.nodes}
+        label={strings.nodes}
         rows={cluster.members}
         // A single node can neither transfer leadership nor be removed.
         columns={hostsStore(cluster) && cluster.members.length > 1 ? [...columns, actions] : columns}
@@ -137,17 +137,17 @@ interface TransferLeadershipDialog {
 }
 
 function Lead({ member, leader, onClose }: TransferLeadershipDialog) {
-  const change = useChange(() => transferLeadership(member.name), words.leadDone(member.name), onClose);
+  const change = useChange(() => transferLeadership(member.name), strings.leadDone(member.name), onClose);
   return (
     <Confirm
-      title={words.leadTitle(member.name)}
-      submit={words.lead}
+      title={strings.leadTitle(member.name)}
+      submit={strings.lead}
       pending={change.isPending}
       error={change.error}
       onConfirm={() => change.mutate()}
       onClose={onClose}
     >
-      <Text size="sm">{words.leadEffect(leader)}</Text>
+      <Text size="sm">{strings.leadEffect(leader)}</Text>
     </Confirm>
   );
 }
@@ -160,23 +160,23 @@ interface RemoveNodeDialog {
 }
 
 function Remove({ member, cluster, backlogs, onClose }: RemoveNodeDialog) {
-  const change = useChange(() => removeNode(member.name), words.removeDone(member.name), onClose);
+  const change = useChange(() => removeNode(member.name), strings.removeDone(member.name), onClose);
   const holds = (backlogs ?? []).filter(
     (backlog) => backlog.node === member.name && !backlog.barred && backlog.messages !== 0,
   );
   return (
     <Confirm
       danger
-      title={words.removeTitle(member.name)}
-      submit={words.remove}
+      title={strings.removeTitle(member.name)}
+      submit={strings.remove}
       pending={change.isPending}
       error={change.error}
       onConfirm={() => change.mutate()}
       onClose={onClose}
     >
-      <Text size="sm">{words.removeEffect(member.role, member.voter)}</Text>
-      {holds.length > 0 && <Text size="sm">{words.removeHolds(holds.length, messagesOf(holds))}</Text>}
-      <Text size="sm">{words.removeSurvives(cluster.survives)}</Text>
+      <Text size="sm">{strings.removeEffect(member.role, member.voter)}</Text>
+      {holds.length > 0 && <Text size="sm">{strings.removeHolds(holds.length, messagesOf(holds))}</Text>}
+      <Text size="sm">{strings.removeSurvives(cluster.survives)}</Text>
     </Confirm>
   );
 }

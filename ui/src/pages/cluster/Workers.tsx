@@ -8,7 +8,7 @@ import { ErrorAlert } from "../../components/ErrorAlert";
 import { ActionButton } from "../../components/Action";
 import { StackTable, type Column } from "../../components/StackTable";
 import { Ago } from "../../components/Time";
-import { cluster as words } from "../../text/cluster";
+import { cluster as strings } from "../../text/cluster";
 
 const LOOKS = {
   draining: { color: "yellow", shape: "↻" },
@@ -29,7 +29,7 @@ function State({ worker }: { worker: Worker }) {
         color={look.color}
         leftSection={<span aria-hidden>{look.shape}</span>}
       >
-        {words[state as keyof typeof LOOKS]}
+        {strings[state as keyof typeof LOOKS]}
       </Badge>
     );
   });
@@ -42,28 +42,28 @@ export function Workers({ workers }: { workers: readonly Worker[] }) {
     mutationFn: ({ worker, draining }: { worker: Worker; draining: boolean }) =>
       setDraining(worker.id, draining),
     onSuccess: (worker) => {
-      const said = worker.draining ? words.drainDone : words.resumeDone;
+      const said = worker.draining ? strings.drainDone : strings.resumeDone;
       notifications.show({ message: said(worker.name) });
     },
     onSettled: () => client.invalidateQueries({ queryKey: ["workers"] }),
   });
-  if (workers.length === 0) return <Empty title={words.noWorkers}>{words.noWorkersHint}</Empty>;
+  if (workers.length === 0) return <Empty title={strings.noWorkers}>{strings.noWorkersHint}</Empty>;
   const columns: Column<Worker>[] = [
     {
       key: "worker",
-      label: words.worker,
+      label: strings.worker,
       cell: (worker) => (
         <Text span fw={600} size="sm" title={worker.id}>
           {worker.name}
         </Text>
       ),
     },
-    { key: "state", label: words.state, cell: (worker) => <State worker={worker} /> },
-    { key: "seen", label: words.seen, cell: (worker) => <Ago ms={worker.seen_at} /> },
-    { key: "held", label: words.held, end: true, cell: (worker) => count(worker.workflows) },
+    { key: "state", label: strings.state, cell: (worker) => <State worker={worker} /> },
+    { key: "seen", label: strings.seen, cell: (worker) => <Ago ms={worker.seen_at} /> },
+    { key: "held", label: strings.held, end: true, cell: (worker) => count(worker.workflows) },
     {
       key: "actions",
-      label: words.actions,
+      label: strings.actions,
       quiet: true,
       end: true,
       cell: (worker) => (
@@ -73,10 +73,10 @@ export function Workers({ workers }: { workers: readonly Worker[] }) {
           size="xs"
           variant="default"
           loading={change.isPending && change.variables.worker.id === worker.id}
-          aria-label={`${worker.draining ? words.resume : words.drain} ${worker.name}`}
+          aria-label={`${worker.draining ? strings.resume : strings.drain} ${worker.name}`}
           onClick={() => change.mutate({ worker, draining: !worker.draining })}
         >
-          {worker.draining ? words.resume : words.drain}
+          {worker.draining ? strings.resume : strings.drain}
         </ActionButton>
       ),
     },
@@ -84,7 +84,7 @@ export function Workers({ workers }: { workers: readonly Worker[] }) {
   return (
     <>
       {change.error && <ErrorAlert error={change.error} />}
-      <StackTable label={words.workers} rows={workers} columns={columns} rowKey={(worker) => worker.id} />
+      <StackTable label={strings.workers} rows={workers} columns={columns} rowKey={(worker) => worker.id} />
     </>
   );
 }

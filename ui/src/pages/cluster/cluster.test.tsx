@@ -21,7 +21,7 @@ const cluster = (over: Partial<Cluster>): Cluster => ({
   ...over,
 });
 
-test("the quorum is said in words, and nothing is made up where the store has none", () => {
+test("describes the quorum, and claims none for an external database", () => {
   expect(quorum(cluster({ survives: 1 }))).toBe("Tolerates 1 more failure among 3 voters.");
   expect(quorum(cluster({ survives: 0 }))).toMatch(/^No fault tolerance: if another of the 3 voters/);
   expect(quorum(cluster({ members: [member("a")] }))).toMatch(/^No fault tolerance: there is only one voter/);
@@ -29,7 +29,7 @@ test("the quorum is said in words, and nothing is made up where the store has no
   expect(quorum(database)).toMatch(/is an external database/);
 });
 
-test("a lost quorum is not described as one more loss away", () => {
+test("a lost quorum is not described as one failure away", () => {
   const heard = (name: string) => ({ ...member(name), heard_ms_ago: 0 });
   const lost = cluster({ writable: false, members: [heard("a"), member("b"), member("c")] });
   expect(quorum(lost)).toMatch(/^Quorum lost: this node reaches 1 of 3 voters, but needs 2/);
@@ -46,13 +46,13 @@ const backlog = (stream: string, over: Partial<Backlog>): Backlog => ({
   ...over,
 });
 
-test("what nobody knows is not counted as nothing", () => {
+test("an unknown count is not treated as zero", () => {
   expect(messagesOf([backlog("s", { messages: 1204 }), backlog("t", {})])).toBe("≥ 1,204");
   expect(messagesOf([backlog("t", {})])).toBe("–");
   expect(messagesOf([backlog("t", { messages: 0 })])).toBe("0");
 });
 
-test("stranded streams come first", () => {
+test("orphaned streams come first", () => {
   const list = [
     backlog("used", { messages: 9 }),
     backlog("lost", { barred: true, stranded: true }),
@@ -61,7 +61,7 @@ test("stranded streams come first", () => {
   expect(byUrgency(list).map((each) => each.stream)).toEqual(["stranded", "used", "lost"]);
 });
 
-test("a node that does not answer is told within three seconds, and not any more when it answers", () => {
+test("reports an unresponsive node within three seconds, until it responds", () => {
   vi.useFakeTimers();
   const { result, rerender } = renderHook(({ at }) => useUnresponsive(at), { initialProps: { at: 1 } });
   act(() => void vi.advanceTimersByTime(2_400));

@@ -1,15 +1,15 @@
 import type { Backlog, Cluster } from "../../api/cluster";
 import { grouped } from "../../format/numbers";
-import { cluster as words } from "../../text/cluster";
+import { cluster as strings } from "../../text/cluster";
 import { isReachable } from "../dashboard/quorum";
 
 /** Describes the cluster's fault tolerance or loss of quorum. */
 export function quorum(cluster: Cluster): string {
-  if (cluster.term == null) return words.noQuorum;
+  if (cluster.term == null) return strings.noQuorum;
   const voters = cluster.members.filter((member) => member.voter).length;
   const heard = cluster.members.filter((member) => member.voter && isReachable(member)).length;
-  if (!cluster.writable && heard * 2 <= voters) return words.quorumLost(heard, voters);
-  return voters === 1 ? words.single : words.survives(cluster.survives, voters);
+  if (!cluster.writable && heard * 2 <= voters) return strings.quorumLost(heard, voters);
+  return voters === 1 ? strings.single : strings.survives(cluster.survives, voters);
 }
 
 /** Whether the nodes host the store themselves, which enables leadership transfer and removal. */

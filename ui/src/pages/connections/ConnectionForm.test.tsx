@@ -25,19 +25,19 @@ function shown(side: Side, promises: JsonObject, value: JsonObject) {
 
 const orders = { id: "orders", type: "file", config: {} };
 
-test("it is chosen beside a source's configuration what happens to a message that is too large", async () => {
+test("a source form offers a policy for oversized messages", async () => {
   const onChange = shown("sources", { push: false }, orders);
   await userEvent.click(screen.getByRole("button", { name: "Delivery" }));
   await userEvent.selectOptions(screen.getByLabelText("on_oversized"), "stop");
   expect(onChange).toHaveBeenCalledExactlyOnceWith({ ...orders, on_oversized: "stop" });
 });
 
-test("who pushes is told at once, and has nothing to choose", () => {
+test("a push source has no oversized message policy", () => {
   shown("sources", { push: true }, orders);
   expect(screen.queryByRole("button", { name: "Delivery" })).toBeNull();
 });
 
-test("what is set stands open", () => {
+test("delivery settings are expanded if any is set", () => {
   shown("sinks", {}, { ...orders, on_table_event: "ignore" });
   expect(screen.getByRole("button", { name: "Delivery" }).getAttribute("aria-expanded")).toBe("true");
   expect(screen.getByLabelText<HTMLSelectElement>("on_table_event").value).toBe("ignore");

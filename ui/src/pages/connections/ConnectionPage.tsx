@@ -30,7 +30,7 @@ export function ConnectionPage({ side, id }: { side: Side; id: string }) {
     >
       {query.data && <Labels kind={side} id={id} document={query.data.document} />}
       <UsedBy side={side} id={id} />
-      <Loaded query={query}>{(held) => <EditConnection side={side} id={id} held={held} />}</Loaded>
+      <Loaded query={query}>{(loaded) => <EditConnection side={side} id={id} loaded={loaded} />}</Loaded>
       {side === "sources" && query.data && <SendToSource id={id} document={query.data.document} />}
       <HistoryPanel whose={side === "sources" ? { source: id } : { sink: id }} />
     </Page>
@@ -62,7 +62,7 @@ function Delete({ side, id, etag }: { side: Side; id: string; etag: string }) {
   const [asked, setAsked] = useState<string>();
   const client = useQueryClient();
   const navigate = useNavigate();
-  const words = text.side[side];
+  const strings = text.side[side];
   const users = useQuery(usersQuery(side, id));
   const remove = useMutation({
     mutationFn: (from: string) => deleteConnection(side, id, from),
@@ -87,7 +87,7 @@ function Delete({ side, id, etag }: { side: Side; id: string; etag: string }) {
       </ActionButton>
       {asked !== undefined && (
         <Confirm
-          title={text.deleteTitle(words.one, id)}
+          title={text.deleteTitle(strings.one, id)}
           submit={base.action.delete}
           danger
           pending={remove.isPending}

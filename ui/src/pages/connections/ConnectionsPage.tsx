@@ -29,10 +29,10 @@ import { ConnectionStatus } from "./ConnectionStatus";
 
 /** The list of sources or sinks. */
 export function ConnectionsPage({ side, search }: { side: Side; search: FilterSearch }) {
-  const words = text.side[side];
+  const strings = text.side[side];
   const query = useQuery(connectionsQuery(side, pageOf(search)));
   return (
-    <Page title={words.title} actions={<Create side={side} />}>
+    <Page title={strings.title} actions={<Create side={side} />}>
       <Listing
         kind={side}
         search={search}
@@ -42,8 +42,8 @@ export function ConnectionsPage({ side, search }: { side: Side; search: FilterSe
           <Rows side={side} rows={rows} within={search} picked={picked} pick={pick} />
         )}
         none={
-          <Empty title={base.state.none(words.one)} action={<Create side={side} />}>
-            {words.none}
+          <Empty title={base.state.none(strings.one)} action={<Create side={side} />}>
+            {strings.none}
           </Empty>
         }
       />
@@ -52,9 +52,9 @@ export function ConnectionsPage({ side, search }: { side: Side; search: FilterSe
 }
 
 function Create({ side }: { side: Side }) {
-  const may = useCan()(OPERATIONS[side].create);
+  const can = useCan()(OPERATIONS[side].create);
   const label = text.side[side].create;
-  if (may) {
+  if (can) {
     return (
       <Button component={Link} to={`/${side}/-new`}>
         {label}

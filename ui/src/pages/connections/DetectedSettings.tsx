@@ -23,14 +23,14 @@ export function probedField(side: Side, value: JsonObject): string | undefined {
 
 /** Shows what the node detects at the source's location as the user types. */
 export function DetectedSettings({ value }: { value: JsonObject }) {
-  const may = useCan()(OPERATIONS.sources.test);
+  const can = useCan()(OPERATIONS.sources.test);
   const [asked] = useDebouncedValue(printExact(value), PAUSE_MS);
   const { data } = useQuery({
     queryKey: ["sources", "found", asked],
     queryFn: () => testConnection("sources", parseExact(asked) as JsonObject),
     placeholderData: keepPreviousData,
     retry: false,
-    enabled: may,
+    enabled: can,
   });
   if (!data?.message) return null;
   return (

@@ -25,13 +25,13 @@ import { ConnectionForm } from "./ConnectionForm";
 import { SavedForm, SaveAndTest, useConnectionTest } from "./SaveAndTest";
 
 /** Edits and tests a source or sink. The edit is tied to the version that it started from (D2). */
-export function EditConnection({ side, id, held }: { side: Side; id: string; held: LoadedConnection }) {
-  const may = useCan();
+export function EditConnection({ side, id, loaded }: { side: Side; id: string; loaded: LoadedConnection }) {
+  const can = useCan();
   const client = useQueryClient();
   const { data: connectors } = useQuery(connectorsQuery);
   const [draft, setDraft] = useDraft<JsonObject>(`${side}/${id}`);
   const [round, setRound] = useState(0);
-  const value = draft?.value ?? held.document;
+  const value = draft?.value ?? loaded.document;
   const type = scalar(member(value, "type"));
   const connector = connectors?.find((each) => `${each.direction}s` === side && each.type === type);
 
@@ -41,7 +41,7 @@ export function EditConnection({ side, id, held }: { side: Side; id: string; hel
     setRound((before) => before + 1);
   };
   const save = useMutation({
-    mutationFn: (etag: string) => saveEdit(side, id, { value, base: draft?.base ?? held.document, etag }),
+    mutationFn: (etag: string) => saveEdit(side, id, { value, base: draft?.base ?? loaded.document, etag }),
     onSuccess: async () => {
       await done();
       notifications.show({ message: `${text.saved}: ${id}` });
@@ -56,7 +56,7 @@ export function EditConnection({ side, id, held }: { side: Side; id: string; hel
   const joined =
     stale && draft && theirs.data && mergeDocuments(draft.base, draft.value, theirs.data.document);
   const trying = useConnectionTest(side, value, save);
-  const etag = draft?.etag ?? held.etag;
+  const etag = draft?.etag ?? loaded.etag;
   if (connectors === undefined) return null;
   return (
     <SavedForm trying={trying} saves="update" onSave={() => save.mutate(etag)}>
@@ -66,7 +66,7 @@ export function EditConnection({ side, id, held }: { side: Side; id: string; hel
           <ServerMessage>{connector?.summary ?? ""}</ServerMessage>
         </Text>
         <Text size="sm" c="dimmed">
-          {text.column.changed} <Ago ms={held.changedAt} />
+          {text.column.changed} <Ago ms={loaded.changedAt} />
         </Text>
       </Group>
       <ConnectionForm
@@ -74,9 +74,9 @@ export function EditConnection({ side, id, held }: { side: Side; id: string; hel
         side={side}
         connector={connector}
         value={value}
-        onChange={(next) => setDraft({ value: next, base: draft?.base ?? held.document, etag })}
+        onChange={(next) => setDraft({ value: next, base: draft?.base ?? loaded.document, etag })}
         problems={trying.problems}
-        readOnly={!may(OPERATIONS[side].update)}
+        readOnly={!can(OPERATIONS[side].update)}
         fresh={false}
       />
       {joined && (
@@ -100,7 +100,7 @@ export function EditConnection({ side, id, held }: { side: Side; id: string; hel
           />
         </Conflict>
       )}
-      <SaveAndTest trying={trying} saves="update" isTold={stale && draft !== undefined}>
+      <SaveAndTest trying={trying} saves="update" isReported={stale && draft !== undefined}>
         {draft && (
           <ActionButton
             operation={OPERATIONS[side].update}

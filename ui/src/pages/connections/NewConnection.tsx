@@ -23,7 +23,7 @@ export function NewConnection({
   onOther: () => void;
   onMade: (id: string) => void;
 }) {
-  const may = useCan();
+  const can = useCan();
   const client = useQueryClient();
   const empty: JsonObject = { type: connector.type, config: {} };
   const [draft, setDraft] = useDraft<JsonObject>(`${side}/-new/${connector.type}`);
@@ -58,7 +58,7 @@ export function NewConnection({
         value={value}
         onChange={(next) => setDraft({ value: next, base: empty, etag: "" })}
         problems={trying.problems}
-        readOnly={!may(OPERATIONS[side].create)}
+        readOnly={!can(OPERATIONS[side].create)}
         fresh
       />
       <SaveAndTest trying={trying} saves="create" />

@@ -39,13 +39,13 @@ export function SavedForm({
   onSave: () => void;
   children: ReactNode;
 }) {
-  const may = useCan()(OPERATIONS[trying.side][saves]);
+  const can = useCan()(OPERATIONS[trying.side][saves]);
   return (
     <form
       noValidate
       onSubmit={(event) => {
         event.preventDefault();
-        if (!may || trying.save.isPending) return;
+        if (!can || trying.save.isPending) return;
         trying.test.reset();
         onSave();
       }}
@@ -62,18 +62,18 @@ interface Props {
   /** The API operation used to save. */
   saves: "create" | "update";
   /** The error is shown elsewhere. */
-  isTold?: boolean;
+  isReported?: boolean;
   /** Additional actions. */
   children?: ReactNode;
 }
 
 /** The save and test buttons, and their results. */
-export function SaveAndTest({ trying, saves, isTold = false, children }: Props) {
+export function SaveAndTest({ trying, saves, isReported = false, children }: Props) {
   const { side, save, test, failed, problems } = trying;
   return (
     <>
       <Problems title={text.problems} problems={problems} onGo={focusField} />
-      {failed != null && problems.length === 0 && !isTold && <ErrorAlert error={failed} />}
+      {failed != null && problems.length === 0 && !isReported && <ErrorAlert error={failed} />}
       {test.data && <ConnectionTestResult probe={test.data} />}
       <Group gap="xs">
         <ActionButton operation={OPERATIONS[side][saves]} loading={save.isPending} type="submit">

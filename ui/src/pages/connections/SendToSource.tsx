@@ -14,11 +14,11 @@ export function SendToSource({ id, document }: { id: string; document: JsonObjec
 }
 
 function Through({ workflow, entry }: { workflow: string; entry: EntryPoint }) {
-  const { data: held } = useQuery(workflowQuery(workflow));
+  const { data: loaded } = useQuery(workflowQuery(workflow));
   return (
-    held && (
+    loaded && (
       <Box my="sm">
-        <SendTestMessage workflow={held.view} entry={entry} />
+        <SendTestMessage workflow={loaded.view} entry={entry} />
       </Box>
     )
   );

@@ -16,23 +16,23 @@ function defaults(schema: Schema | undefined, before = ""): [string, string][] {
   );
 }
 
-const told = (key: string) =>
+const tableRow = (key: string) =>
   MANUAL.split("\n")
     .find((line) => line.startsWith(`| \`${key}\` |`))
     ?.replaceAll(/(\d),(?=\d)/g, "$1");
 
-test("what the form says of delivery is what the manual says", () => {
-  for (const [key, value] of defaults(deliveryOf("sinks", undefined))) expect(told(key)).toContain(value);
+test("the form's delivery defaults match the manual", () => {
+  for (const [key, value] of defaults(deliveryOf("sinks", undefined))) expect(tableRow(key)).toContain(value);
 });
 
-test("what the form says of a source's large messages is what the manual says", () => {
-  const said = MANUAL.split("`on_oversized` says").at(1)?.split("beside `config` of a sink").at(0);
+test("the form's oversized message options match the manual", () => {
+  const item = MANUAL.split(/\n(?=- |\n)/).find((each) => each.startsWith("- `on_oversized`"));
   const { on_oversized: field } = deliveryOf("sources", undefined)?.properties ?? {};
-  expect(said).toContain(`\`${scalar(field?.default)}\`, the default`);
-  for (const each of field?.oneOf ?? []) expect(said).toContain(`\`${scalar(each.const)}\``);
+  expect(item).toContain(`\`${scalar(field?.default)}\`, the default`);
+  for (const each of field?.oneOf ?? []) expect(item).toContain(`\`${scalar(each.const)}\``);
 });
 
-test("a kind with batches of its own size says so", () => {
+test("a connector's own batch size is shown as the default", () => {
   const batch = { messages: 65_536, bytes: 8_388_608 };
   const own = defaults(deliveryOf("sinks", { promises: { batch } } as unknown as Connector));
   const sizes = own.filter(([key]) => /messages|bytes/.test(key));
@@ -40,5 +40,5 @@ test("a kind with batches of its own size says so", () => {
     ["batch.messages", "65536"],
     ["batch.bytes", "8388608"],
   ]);
-  for (const [key, value] of sizes) expect(told(key)).toContain(`${value} for the sink \`file\``);
+  for (const [key, value] of sizes) expect(tableRow(key)).toContain(`${value} for the \`file\` sink`);
 });

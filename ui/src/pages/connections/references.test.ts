@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import type { Schema } from "../../forms/schema";
 import { withSinks } from "./references";
 
-test("a field that names sinks offers those that there are", () => {
+test("a sink reference offers the existing sinks", () => {
   const schema: Schema = {
     properties: {
       primary_id: { type: "string", "x-refers": "sink" },

@@ -53,17 +53,17 @@ export function OrphanedBacklogs() {
   if (isFailure(error) && !data) return <ErrorAlert error={error} retry={() => void refetch()} />;
   const stranded = data?.data.filter((stream) => stream.stranded && !stream.barred) ?? [];
   if (stranded.length === 0) return null;
-  const words = dashboardText.stranded;
+  const strings = dashboardText.stranded;
   return (
     <ClusterProblem
       name="stranded"
       color="red"
-      title={words.title(stranded.length)}
-      hint={words.hint}
-      more={words.more}
+      title={strings.title(stranded.length)}
+      hint={strings.hint}
+      more={strings.more}
     >
       {stranded.slice(0, 10).map(({ workflow, node, stream, messages }) => (
-        <List.Item key={`${node} ${stream}`}>{words.stream(workflow, node, count(messages))}</List.Item>
+        <List.Item key={`${node} ${stream}`}>{strings.stream(workflow, node, count(messages))}</List.Item>
       ))}
     </ClusterProblem>
   );
@@ -73,17 +73,17 @@ export function OrphanedBacklogs() {
 export function FullDisks() {
   const { data: tight = [] } = useQuery({ ...clusterQuery, select: ({ members }) => nearlyFull(members) });
   if (tight.length === 0) return null;
-  const words = dashboardText.disks;
+  const strings = dashboardText.disks;
   return (
     <ClusterProblem
       name="disks"
       color="yellow"
-      title={words.title(tight.length)}
-      hint={words.hint}
-      more={words.more}
+      title={strings.title(tight.length)}
+      hint={strings.hint}
+      more={strings.more}
     >
       {tight.map(({ id, name, disk }) => (
-        <List.Item key={id}>{words.disk(name, bytes(disk.free_bytes), bytes(disk.total_bytes))}</List.Item>
+        <List.Item key={id}>{strings.disk(name, bytes(disk.free_bytes), bytes(disk.total_bytes))}</List.Item>
       ))}
     </ClusterProblem>
   );

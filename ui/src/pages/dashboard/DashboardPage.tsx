@@ -106,13 +106,13 @@ function Section({
 
 /** The empty state before the first workflow exists. */
 function NoWorkflows() {
-  const may = useCan();
-  const words = dashboardText.empty;
-  const title = text.state.none(words.what);
-  if (!may("createWorkflow"))
+  const can = useCan();
+  const strings = dashboardText.empty;
+  const title = text.state.none(strings.what);
+  if (!can("createWorkflow"))
     return (
       <Empty title={title}>
-        {words.hint} {words.denied}
+        {strings.hint} {strings.denied}
       </Empty>
     );
   return (
@@ -120,11 +120,11 @@ function NoWorkflows() {
       title={title}
       action={
         <Button component={Link} to="/workflows">
-          {words.action}
+          {strings.action}
         </Button>
       }
     >
-      {words.hint}
+      {strings.hint}
     </Empty>
   );
 }

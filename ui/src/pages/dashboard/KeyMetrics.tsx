@@ -12,18 +12,20 @@ import { LinkAnchor } from "../../components/LinkAnchor";
 import { dashboardText } from "../../text/dashboard";
 import { byFreeSpace, totals } from "./order";
 
-const words = dashboardText.numbers;
+const strings = dashboardText.numbers;
 
 const LOOK = (
   <LinkAnchor to="/dead-letters" size="xs">
-    {words.look}
+    {strings.look}
   </LinkAnchor>
 );
 
 /** The fullest disk, already formatted, because the raw byte count changes on every poll. */
 function fullestDisk({ members }: Cluster) {
   const [node] = byFreeSpace(members);
-  return node && { free: bytes(node.disk.free_bytes), of: words.of(bytes(node.disk.total_bytes), node.name) };
+  return (
+    node && { free: bytes(node.disk.free_bytes), of: strings.of(bytes(node.disk.total_bytes), node.name) }
+  );
 }
 
 function linesOf(history: History) {
@@ -45,17 +47,17 @@ export function KeyMetrics({
   const lines = useMemo(() => history && linesOf(history), [history]);
   const now = totals(summarized);
   return (
-    <SimpleGrid cols={{ base: 2, md: 4 }} spacing="xs" component="section" aria-label={words.title}>
-      <Figure name={words.in} value={rate(now.inRate)} values={lines?.taken}>
-        {words.out(rate(now.outRate))}
+    <SimpleGrid cols={{ base: 2, md: 4 }} spacing="xs" component="section" aria-label={strings.title}>
+      <Figure name={strings.in} value={rate(now.inRate)} values={lines?.taken}>
+        {strings.out(rate(now.outRate))}
       </Figure>
-      <Figure name={words.waiting} value={count(now.waiting)} values={lines?.waiting}>
-        {now.oldestMs === undefined ? words.nothingOld : words.oldest(span(now.oldestMs))}
+      <Figure name={strings.waiting} value={count(now.waiting)} values={lines?.waiting}>
+        {now.oldestMs === undefined ? strings.nothingOld : strings.oldest(span(now.oldestMs))}
       </Figure>
-      <Figure name={words.dead} value={count(now.dead)} values={lines?.dead}>
+      <Figure name={strings.dead} value={count(now.dead)} values={lines?.dead}>
         {LOOK}
       </Figure>
-      <Figure name={words.disk} value={fullest?.free ?? "–"} values={lines?.free}>
+      <Figure name={strings.disk} value={fullest?.free ?? "–"} values={lines?.free}>
         {fullest?.of}
       </Figure>
     </SimpleGrid>

@@ -7,7 +7,7 @@ import { ServerMessage } from "../../components/ServerMessage";
 import { dashboardText } from "../../text/dashboard";
 import { totals } from "./order";
 
-const words = dashboardText.sentence;
+const strings = dashboardText.sentence;
 
 /** A one-sentence summary: the worst workflow's status, or that everything is healthy. */
 export function OverallStatus({
@@ -20,10 +20,10 @@ export function OverallStatus({
   const [worst, ...others] = attention;
   if (!worst) {
     const { inRate, waiting, oldestMs } = totals(all);
-    const old = oldestMs === undefined ? "" : words.oldest(span(oldestMs));
+    const old = oldestMs === undefined ? "" : strings.oldest(span(oldestMs));
     // The rate is unknown for the first few seconds.
     const comes = inRate === undefined ? undefined : rate(inRate);
-    return <Text data-testid="sentence">{words.well(comes, count(waiting), old)}</Text>;
+    return <Text data-testid="sentence">{strings.well(comes, count(waiting), old)}</Text>;
   }
   const { workflow, statusSummary } = worst;
   return (
@@ -31,10 +31,10 @@ export function OverallStatus({
       <LinkAnchor to="/workflows/$id" params={{ id: workflow.id }} fw={600} inherit underline="always">
         {workflow.id}
       </LinkAnchor>{" "}
-      {words.is[statusSummary.health]}
+      {strings.is[statusSummary.health]}
       {statusSummary.detail && ": "}
       <ServerMessage>{statusSummary.detail}</ServerMessage>.
-      {others.length > 0 && ` ${words.others(others.length)}`}
+      {others.length > 0 && ` ${strings.others(others.length)}`}
     </Text>
   );
 }

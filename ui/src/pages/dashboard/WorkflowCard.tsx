@@ -17,7 +17,7 @@ export function WorkflowCard(summarized: SummarizedWorkflow) {
   const status = statusOf(summarized);
   const nameOf = useNameOf();
   const lagging = status?.sinks.filter((sink) => sink.lagging && sink.blocked == null) ?? [];
-  const words = dashboardText.figures;
+  const strings = dashboardText.figures;
   return (
     <Card withBorder p="sm">
       <div className={classes["card"]}>
@@ -35,9 +35,9 @@ export function WorkflowCard(summarized: SummarizedWorkflow) {
           )}
         </Stack>
         <dl className={classes["figures"]}>
-          <Figure name={words.in}>{rate(metrics?.inRate)}</Figure>
-          <Figure name={words.out}>{rate(slowest(metrics?.outRates))}</Figure>
-          <Figure name={words.waiting}>{count(status ? waitingMessages(status) : null)}</Figure>
+          <Figure name={strings.in}>{rate(metrics?.inRate)}</Figure>
+          <Figure name={strings.out}>{rate(slowest(metrics?.outRates))}</Figure>
+          <Figure name={strings.waiting}>{count(status ? waitingMessages(status) : null)}</Figure>
           <Dead workflow={workflow.id} letters={status?.dead_letters} />
         </dl>
       </div>

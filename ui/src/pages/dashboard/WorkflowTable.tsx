@@ -7,17 +7,17 @@ import { WorkflowName } from "../../status/WorkflowName";
 import { dashboardText } from "../../text/dashboard";
 import { slowest } from "./order";
 
-const words = dashboardText.figures;
+const strings = dashboardText.figures;
 
 const COLUMNS: readonly Column<SummarizedWorkflow>[] = [
   {
     key: "workflow",
-    label: words.workflow,
+    label: strings.workflow,
     cell: ({ workflow, statusSummary }) => <WorkflowName id={workflow.id} health={statusSummary.health} />,
   },
   {
     key: "says",
-    label: words.says,
+    label: strings.says,
     plain: true,
     cell: ({ statusSummary }) =>
       statusSummary.detail && (
@@ -26,10 +26,10 @@ const COLUMNS: readonly Column<SummarizedWorkflow>[] = [
         </Text>
       ),
   },
-  { key: "in", label: words.in, end: true, width: 80, cell: ({ metrics }) => rate(metrics?.inRate) },
+  { key: "in", label: strings.in, end: true, width: 80, cell: ({ metrics }) => rate(metrics?.inRate) },
   {
     key: "out",
-    label: words.out,
+    label: strings.out,
     end: true,
     width: 80,
     cell: ({ metrics }) => rate(slowest(metrics?.outRates)),

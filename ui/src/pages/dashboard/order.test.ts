@@ -15,7 +15,7 @@ function summarized(id: string, health: Health, deadLetters: number | null = 0):
 
 const ids = (list: readonly SummarizedWorkflow[]) => list.map((each) => each.workflow.id);
 
-test("problems come first, the worst on top, and what was stopped on purpose is none of them", () => {
+test("sorts problems first by severity, and does not treat stopped workflows as problems", () => {
   const groups = grouped([
     summarized("a-running", "running"),
     summarized("b-stopped", "stopped"),
@@ -29,13 +29,13 @@ test("problems come first, the worst on top, and what was stopped on purpose is 
   expect(ids(groups.notRunning)).toEqual(["b-stopped"]);
 });
 
-test("D6: a workflow that nobody has heard of is a problem, not one that runs", () => {
+test("D6: a workflow that has not reported is a problem, not running", () => {
   expect(ids(grouped([summarized("a", "running"), summarized("b", "unknown", null)]).attention)).toEqual([
     "b",
   ]);
 });
 
-test("D10: dead letters need a person although everything else is delivered", () => {
+test("D10: dead letters need attention even if everything else is delivered", () => {
   const groups = grouped([
     summarized("a", "running", 3),
     summarized("b", "stopped", 7),
@@ -44,7 +44,7 @@ test("D10: dead letters need a person although everything else is delivered", ()
   expect(ids(groups.attention)).toEqual(["a", "b"]);
 });
 
-test("the figures of all workflows add up, and the oldest message that waits is the oldest of all", () => {
+test("sums metrics across workflows and takes the oldest waiting message", () => {
   const waits = (id: string, backlog: number, oldest: number) => {
     const one = summarized(id, "running", 2);
     const sink = { id: "s", type: "file", next: 1, backlog, oldest_ms: oldest, lagging: false };
@@ -55,7 +55,7 @@ test("the figures of all workflows add up, and the oldest message that waits is 
   expect(all).toEqual({ inRate: undefined, outRate: undefined, waiting: 5, oldestMs: 8_000, dead: 4 });
 });
 
-test("a disk with less than a tenth free needs a person, the fullest first; of one that nobody knows nothing is said", () => {
+test("lists disks with under 10% free, fullest first, and ignores unknown ones", () => {
   const member = (name: string, free_bytes?: number) => ({
     name,
     id: name,

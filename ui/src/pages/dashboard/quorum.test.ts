@@ -19,14 +19,14 @@ const cluster = (over: Partial<Cluster>): Cluster => ({
   ...over,
 });
 
-test("a quorum is told in words", () => {
+test("describes the quorum", () => {
   expect(quorum(cluster({}))).toEqual({
     alarming: false,
     sentence: "3 of 3 nodes, tolerates 1 more failure, leader a",
   });
 });
 
-test("D6: a node that nobody hears is not counted on, and what is not known is not heard", () => {
+test("D6: unreachable and unknown nodes do not count toward the quorum", () => {
   const members = [member("a", 0), member("b", 9_000), member("c", null)];
   const said = quorum(cluster({ members, survives: 0, leader: null, writable: false }));
   expect(said.alarming).toBe(true);
@@ -34,7 +34,7 @@ test("D6: a node that nobody hears is not counted on, and what is not known is n
   expect(said.sentence).toMatch(/^b, c are unreachable\. 1 of 3/);
 });
 
-test("one node alone, and nodes on a database, claim no quorum", () => {
+test("a single node or an external database claims no quorum", () => {
   expect(quorum(cluster({ members: [member("a", 0)], survives: 0 })).sentence).toContain("1 node");
   const shared = cluster({
     leader: null,

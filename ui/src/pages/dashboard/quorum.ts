@@ -18,28 +18,28 @@ export interface Quorum {
 
 /** Describes the cluster's fault tolerance as reported by the API. */
 export function quorum({ members, survives, leader, writable }: Cluster): Quorum {
-  const words = dashboardText.cluster;
+  const strings = dashboardText.cluster;
   const voters = members.filter((member) => member.voter);
   if (voters.length === 0) {
     // With an external database there is no election, and fault tolerance depends on the database.
-    const shared = words.shared(members.length);
-    return { alarming: !writable, sentence: writable ? shared : `${shared}. ${words.readOnly}` };
+    const shared = strings.shared(members.length);
+    return { alarming: !writable, sentence: writable ? shared : `${shared}. ${strings.readOnly}` };
   }
   const silent = voters.filter((voter) => !isReachable(voter));
   const heard = voters.length - silent.length;
   const parts =
     voters.length === 1 && members.length === 1
-      ? [words.single]
+      ? [strings.single]
       : [
-          words.of(heard, voters.length),
-          !writable && heard * 2 <= voters.length ? words.quorumLost : words.survives(survives),
-          leader == null ? words.noLeader : words.leader(leader),
+          strings.of(heard, voters.length),
+          !writable && heard * 2 <= voters.length ? strings.quorumLost : strings.survives(survives),
+          leader == null ? strings.noLeader : strings.leader(leader),
         ];
   // Name the unreachable nodes first, since that is where to investigate.
-  const away = silent.length === 0 ? "" : `${words.silent(silent.map(({ name }) => name))} `;
+  const away = silent.length === 0 ? "" : `${strings.silent(silent.map(({ name }) => name))} `;
   const sentence = `${away}${parts.join(", ")}`;
   return {
     alarming: !writable || silent.length > 0,
-    sentence: writable ? sentence : `${sentence}. ${words.readOnly}`,
+    sentence: writable ? sentence : `${sentence}. ${strings.readOnly}`,
   };
 }

@@ -2,7 +2,7 @@ import type { Action } from "../../api/deadLetters";
 import { ActionButton } from "../../components/Action";
 import type { SelectedIds } from "../../components/selection/selectedIds";
 import { SelectionBar } from "../../components/selection/SelectionBar";
-import { deadLetters as words } from "../../text/deadLetters";
+import { deadLetters as strings } from "../../text/deadLetters";
 
 interface Props {
   picked: SelectedIds;
@@ -17,7 +17,7 @@ interface Props {
 /** Bulk action buttons. Their labels say whether they apply to the selection or to all matches. */
 export function ActionBar({ picked, here, openTotal, pick, ask }: Props) {
   const number = picked.size === 0 ? openTotal : picked.size;
-  const label = (action: Action) => words.actOn(action, number, picked.size === 0);
+  const label = (action: Action) => strings.actOn(action, number, picked.size === 0);
   if (openTotal === 0) return null;
   return (
     <SelectionBar picked={picked} here={here} pick={pick}>

@@ -2,7 +2,7 @@ import { Stack, Text } from "@mantine/core";
 import { useQuery } from "@tanstack/react-query";
 import { causesQuery } from "../../api/deadLetters";
 import { Loaded } from "../../components/Loaded";
-import { deadLetters as words } from "../../text/deadLetters";
+import { deadLetters as strings } from "../../text/deadLetters";
 import { Causes } from "./Causes";
 import { unresponsiveNodes } from "./letters";
 import { NoDeadLetters, UnresponsiveNodes } from "./NoDeadLetters";
@@ -22,12 +22,12 @@ export function AllWorkflowCauses() {
             ) : (
               <>
                 <Text fw={600} size="lg" role="status">
-                  {words.sum(found.total, found.groups)}
+                  {strings.sum(found.total, found.groups)}
                 </Text>
                 <Causes causes={found.groups} ofMany />
               </>
             )}
-            {!found.complete && <Text size="sm">{words.incomplete}</Text>}
+            {!found.complete && <Text size="sm">{strings.incomplete}</Text>}
           </Stack>
         );
       }}

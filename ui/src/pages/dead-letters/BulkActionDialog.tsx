@@ -6,7 +6,7 @@ import { workflowsQuery } from "../../api/queries";
 import { useLive } from "../../app/live";
 import { omit } from "../../format/omit";
 import { Confirm } from "../../components/Confirm";
-import { deadLetters as words } from "../../text/deadLetters";
+import { deadLetters as strings } from "../../text/deadLetters";
 import { ReplayTransform } from "./ReplayTransform";
 import { DryRun } from "./DryRun";
 import type { SelectedIds } from "../../components/selection/selectedIds";
@@ -67,8 +67,8 @@ export function BulkActionDialog(props: Props) {
   const narrowing = omit(filter, "closed");
   return (
     <Confirm
-      title={words.ask[action](words.chosen(number), workflow)}
-      submit={words.act[action]}
+      title={strings.ask[action](strings.chosen(number), workflow)}
+      submit={strings.act[action]}
       danger={action === "discard"}
       typed={action === "discard" && all ? workflow : undefined}
       pending={start.isPending}
@@ -79,13 +79,13 @@ export function BulkActionDialog(props: Props) {
     >
       {all && Object.keys(narrowing).length > 0 && (
         <Text size="sm" style={{ overflowWrap: "anywhere" }}>
-          {words.ofFilter(narrowing)}
+          {strings.ofFilter(narrowing)}
         </Text>
       )}
       <Text size="sm">
         {action === "replay"
-          ? words.replayEffect(version == null ? "–" : String(version))
-          : words.discardEffect}
+          ? strings.replayEffect(version == null ? "–" : String(version))
+          : strings.discardEffect}
       </Text>
       {action === "replay" && (
         <ReplayTransform
@@ -99,13 +99,13 @@ export function BulkActionDialog(props: Props) {
       {action === "replay" && (
         <Group gap="sm" align="end">
           <NativeSelect
-            label={words.rate}
-            data={words.rates}
+            label={strings.rate}
+            data={strings.rates}
             value={rate}
             onChange={(event) => setRate(event.currentTarget.value)}
           />
           <Button variant="default" loading={dry.isPending} onClick={() => dry.mutate()}>
-            {words.dryRun}
+            {strings.dryRun}
           </Button>
         </Group>
       )}

@@ -7,7 +7,7 @@ import { ActionButton } from "../../components/Action";
 import { LinkAnchor } from "../../components/LinkAnchor";
 import { ServerMessage } from "../../components/ServerMessage";
 import { Ago } from "../../components/Time";
-import { deadLetters as words } from "../../text/deadLetters";
+import { deadLetters as strings } from "../../text/deadLetters";
 import classes from "./Causes.module.css";
 import { BulkActionDialog } from "./BulkActionDialog";
 import { byCount, filterOfCause } from "./letters";
@@ -28,7 +28,7 @@ interface Props {
 export function Causes({ causes, ofMany = false, chosen = false }: Props) {
   const [asked, setAsked] = useState<{ cause: Cause; action: Action }>();
   return (
-    <Stack gap="xs" component="section" aria-label={words.causes}>
+    <Stack gap="xs" component="section" aria-label={strings.causes}>
       {byCount(causes).map((cause) => (
         <CauseCard
           key={JSON.stringify([cause.workflow, cause.origin, cause.kind, cause.reason])}
@@ -74,7 +74,7 @@ function CauseCard({ cause, ofMany, ask }: CardProps) {
             lineClamp={3}
             className={classes["reason"] ?? ""}
           >
-            <ServerMessage>{example || words.noReason}</ServerMessage>
+            <ServerMessage>{example || strings.noReason}</ServerMessage>
           </LinkAnchor>
           <Group gap="4px 12px" fz="sm">
             <FailureLocation cause={cause} ofMany={ofMany} />
@@ -91,14 +91,14 @@ function CauseCard({ cause, ofMany, ask }: CardProps) {
                 tt="none"
                 leftSection={<span aria-hidden>↻</span>}
               >
-                {words.someAgain(cause.again)}
+                {strings.someAgain(cause.again)}
               </Badge>
             )}
             <Text span size="sm" c="dimmed">
               <Ago ms={cause.last_ms} />
               {cause.last_ms - cause.first_ms > SPREAD_MS && (
                 <>
-                  , {words.first} <Ago ms={cause.first_ms} />
+                  , {strings.first} <Ago ms={cause.first_ms} />
                 </>
               )}
             </Text>
@@ -110,20 +110,20 @@ function CauseCard({ cause, ofMany, ask }: CardProps) {
               operation="beginJob"
               size="xs"
               variant="light"
-              aria-label={`${words.act.replay}: ${example}`}
+              aria-label={`${strings.act.replay}: ${example}`}
               onClick={() => ask("replay")}
             >
-              {words.act.replay}
+              {strings.act.replay}
             </ActionButton>
             <ActionButton
               operation="beginJob"
               size="xs"
               variant="subtle"
               color="red"
-              aria-label={`${words.act.discard}: ${example}`}
+              aria-label={`${strings.act.discard}: ${example}`}
               onClick={() => ask("discard")}
             >
-              {words.act.discard}
+              {strings.act.discard}
             </ActionButton>
           </Group>
         )}
@@ -140,18 +140,18 @@ function FailureLocation({ cause, ofMany }: { cause: Cause; ofMany: boolean }) {
     <Text span size="sm">
       {at === "sink" ? (
         <>
-          {words.atSink}{" "}
+          {strings.atSink}{" "}
           <LinkAnchor to="/sinks/$id" params={{ id }} inherit underline="always">
             {nameOf(at, id)}
           </LinkAnchor>
         </>
       ) : (
-        words.origin(at, id)
+        strings.origin(at, id)
       )}
       {ofMany && (
         <>
           {" "}
-          {words.of}{" "}
+          {strings.of}{" "}
           <LinkAnchor to="/workflows/$id" params={{ id: cause.workflow }} inherit underline="always">
             {cause.workflow}
           </LinkAnchor>

@@ -10,7 +10,7 @@ import { LinkAnchor } from "../../components/LinkAnchor";
 import { Loading } from "../../components/Loaded";
 import { ServerMessage } from "../../components/ServerMessage";
 import { Ago, At } from "../../components/Time";
-import { deadLetters as words } from "../../text/deadLetters";
+import { deadLetters as strings } from "../../text/deadLetters";
 import { text } from "../../text/en";
 import type { Go } from "./DeadLettersPage";
 import { PreviousAttempts } from "./PreviousAttempts";
@@ -34,7 +34,7 @@ export function DeadLetterDrawer({ workflow, open, go }: Props) {
       onClose={close}
       position="right"
       size="xl"
-      title={open === undefined ? undefined : words.one(open)}
+      title={open === undefined ? undefined : strings.one(open)}
       closeButtonProps={{ "aria-label": text.action.close }}
     >
       {name && <Letter key={open} workflow={workflow} {...name} />}
@@ -61,7 +61,7 @@ function Letter({ workflow, node, seq }: { workflow: string; node: string; seq: 
       {query.error && <ErrorAlert error={query.error} retry={() => void query.refetch()} />}
       {letter && <FailureDetails workflow={workflow} letter={letter} />}
       {!mayRead ? (
-        <Text size="sm">{words.contentsDenied}</Text>
+        <Text size="sm">{strings.contentsDenied}</Text>
       ) : query.data ? (
         <PayloadEditor workflow={workflow} letter={query.data} />
       ) : (
@@ -82,13 +82,13 @@ function FailureDetails({ workflow, letter }: { workflow: string; letter: DeadLe
   return (
     <Stack gap="xs">
       <Text fw={600} style={{ overflowWrap: "anywhere" }}>
-        <ServerMessage>{letter.reason || words.noReason}</ServerMessage>
+        <ServerMessage>{letter.reason || strings.noReason}</ServerMessage>
       </Text>
       <Group gap="xs">
         {letter.state !== "open" && <Badge color="gray">{letter.state}</Badge>}
         {letter.replay_of && (
           <Badge variant="outline" color="red" tt="none" leftSection={<span aria-hidden>↻</span>}>
-            {words.again}
+            {strings.again}
           </Badge>
         )}
         {letter.kind !== "" && (
@@ -99,15 +99,15 @@ function FailureDetails({ workflow, letter }: { workflow: string; letter: DeadLe
         <Text size="sm">
           {at === "sink" ? (
             <>
-              {words.atSink}{" "}
+              {strings.atSink}{" "}
               <LinkAnchor to="/sinks/$id" params={{ id }} inherit underline="always">
                 {calledOf(at, id)}
               </LinkAnchor>
             </>
           ) : (
-            words.origin(at, id)
+            strings.origin(at, id)
           )}
-          , {words.tried(attemptsOf(letter))} <Ago ms={letter.at_ms} />
+          , {strings.tried(attemptsOf(letter))} <Ago ms={letter.at_ms} />
         </Text>
         <LinkAnchor
           to="/workflows/$id"
@@ -115,18 +115,18 @@ function FailureDetails({ workflow, letter }: { workflow: string; letter: DeadLe
           search={{ journey: `${letter.node}:${letter.seq}` }}
           size="sm"
         >
-          {words.journey}
+          {strings.journey}
         </LinkAnchor>
       </Group>
       <Facts
         facts={[
-          [words.messageId, letter.message_id],
-          [words.when, <At key="at" ms={letter.at_ms} />],
+          [strings.messageId, letter.message_id],
+          [strings.when, <At key="at" ms={letter.at_ms} />],
           ...(letter.replay_of
-            ? ([[words.firstFailed, <At key="first" ms={failingSinceMs(letter)} />]] as const)
+            ? ([[strings.firstFailed, <At key="first" ms={failingSinceMs(letter)} />]] as const)
             : []),
           ...(others.length > 0
-            ? ([[words.missedSinks, others.map((sink) => calledOf("sink", sink)).join(", ")]] as const)
+            ? ([[strings.missedSinks, others.map((sink) => calledOf("sink", sink)).join(", ")]] as const)
             : []),
         ]}
       />

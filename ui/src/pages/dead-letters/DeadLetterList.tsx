@@ -11,7 +11,7 @@ import { NONE, useSelectedIds } from "../../components/selection/selectedIds";
 import { checkboxColumn } from "../../components/selection/SelectionBar";
 import { StackTable, type Column } from "../../components/StackTable";
 import { Ago } from "../../components/Time";
-import { deadLetters as words } from "../../text/deadLetters";
+import { deadLetters as strings } from "../../text/deadLetters";
 import { text } from "../../text/en";
 import { ActionBar } from "./ActionBar";
 import { BulkActionDialog } from "./BulkActionDialog";
@@ -50,14 +50,14 @@ export function DeadLetterList({ workflow, page, filter, ofOne, from, openTotal,
           </Button>
         }
       >
-        {unresponsiveNodes(page).length > 0 ? words.silent(unresponsiveNodes(page).join(", ")) : undefined}
+        {unresponsiveNodes(page).length > 0 ? strings.silent(unresponsiveNodes(page).join(", ")) : undefined}
       </Empty>
     );
   return (
-    <Stack gap="xs" component="section" aria-label={words.list}>
+    <Stack gap="xs" component="section" aria-label={strings.list}>
       <ActionBar picked={picked} here={open} openTotal={openTotal} pick={pick} ask={setAsked} />
       <StackTable
-        label={words.list}
+        label={strings.list}
         rows={rows}
         columns={[
           checkboxColumn<DeadLetter>({ nameOf, picked, pick, isFixed: (letter) => letter.state !== "open" }),
@@ -68,12 +68,12 @@ export function DeadLetterList({ workflow, page, filter, ofOne, from, openTotal,
       <Group gap="xs">
         {from !== undefined && (
           <Button variant="default" size="xs" onClick={() => go((before) => without(before, "from"))}>
-            {words.firstPage}
+            {strings.firstPage}
           </Button>
         )}
         {next !== undefined && (
           <Button variant="default" size="xs" onClick={() => go((before) => ({ ...before, from: next }))}>
-            {words.next}
+            {strings.next}
           </Button>
         )}
       </Group>
@@ -101,16 +101,16 @@ function columns(
   const place: Column<DeadLetter>[] = [
     {
       key: "place",
-      label: words.place,
-      cell: ({ origin }) => words.origin(origin.at, calledOf(origin.at, origin.id)),
+      label: strings.place,
+      cell: ({ origin }) => strings.origin(origin.at, calledOf(origin.at, origin.id)),
     },
-    { key: "kind", label: words.kind, cell: (letter) => letter.kind || "–" },
+    { key: "kind", label: strings.kind, cell: (letter) => letter.kind || "–" },
   ];
-  const state: Column<DeadLetter> = { key: "state", label: words.state, cell: (letter) => letter.state };
+  const state: Column<DeadLetter> = { key: "state", label: strings.state, cell: (letter) => letter.state };
   return [
     {
       key: "what",
-      label: ofOne ? words.messageId : words.reason,
+      label: ofOne ? strings.messageId : strings.reason,
       cell: (letter) => (
         <Group gap={6}>
           <LinkAnchor
@@ -120,16 +120,16 @@ function columns(
             lineClamp={2}
             style={{ overflowWrap: "anywhere" }}
           >
-            <VisuallyHidden>{words.one(nameOf(letter))}: </VisuallyHidden>
+            <VisuallyHidden>{strings.one(nameOf(letter))}: </VisuallyHidden>
             {ofOne ? (
               letter.message_id
             ) : (
-              <ServerMessage>{letter.reason || words.one(nameOf(letter))}</ServerMessage>
+              <ServerMessage>{letter.reason || strings.one(nameOf(letter))}</ServerMessage>
             )}
           </LinkAnchor>
           {letter.replay_of && (
             <Badge variant="outline" color="red" size="sm" tt="none" leftSection={<span aria-hidden>↻</span>}>
-              {words.again}
+              {strings.again}
             </Badge>
           )}
         </Group>
@@ -138,16 +138,16 @@ function columns(
     ...(ofOne ? [] : place),
     {
       key: "payload",
-      label: words.payload,
+      label: strings.payload,
       cell: ({ content }) => (
         <Text size="xs" ff="monospace" lineClamp={2} style={{ overflowWrap: "anywhere" }}>
           {content?.payload ?? "–"}
         </Text>
       ),
     },
-    { key: "age", label: words.age, cell: (letter) => <Ago ms={failingSinceMs(letter)} /> },
-    { key: "attempts", label: words.attempts, end: true, cell: (letter) => count(attemptsOf(letter)) },
+    { key: "age", label: strings.age, cell: (letter) => <Ago ms={failingSinceMs(letter)} /> },
+    { key: "attempts", label: strings.attempts, end: true, cell: (letter) => count(attemptsOf(letter)) },
     ...(withState ? [state] : []),
-    { key: "name", label: words.name, cell: nameOf },
+    { key: "name", label: strings.name, cell: nameOf },
   ];
 }

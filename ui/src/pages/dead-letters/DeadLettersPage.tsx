@@ -1,7 +1,7 @@
 import { useNavigate, useSearch } from "@tanstack/react-router";
 import { useCallback } from "react";
 import { Page } from "../../components/Page";
-import { deadLetters as words } from "../../text/deadLetters";
+import { deadLetters as strings } from "../../text/deadLetters";
 import { AllWorkflowCauses } from "./AllWorkflowCauses";
 import { Jobs } from "./Jobs";
 import { WorkflowDeadLetters } from "./WorkflowDeadLetters";
@@ -19,7 +19,7 @@ export function DeadLettersPage() {
   const go = useCallback<Go>((search) => void navigate({ to: "/dead-letters", search }), [navigate]);
   const { workflow } = search;
   return (
-    <Page title={words.title} actions={<WorkflowSelect chosen={workflow} go={go} />}>
+    <Page title={strings.title} actions={<WorkflowSelect chosen={workflow} go={go} />}>
       <Jobs workflow={workflow} />
       {workflow === undefined ? (
         <AllWorkflowCauses />

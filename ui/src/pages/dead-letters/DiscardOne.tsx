@@ -3,7 +3,7 @@ import { useState } from "react";
 import { discardLetter, type DeadLetter } from "../../api/deadLetters";
 import { ActionButton } from "../../components/Action";
 import { Confirm } from "../../components/Confirm";
-import { deadLetters as words } from "../../text/deadLetters";
+import { deadLetters as strings } from "../../text/deadLetters";
 
 /** Discards one dead letter after confirmation. */
 export function DiscardOne({ workflow, letter }: { workflow: string; letter: DeadLetter }) {
@@ -25,19 +25,19 @@ export function DiscardOne({ workflow, letter }: { workflow: string; letter: Dea
           setAsked(true);
         }}
       >
-        {words.act.discard}
+        {strings.act.discard}
       </ActionButton>
       {asked && (
         <Confirm
           danger
-          title={words.ask.discard(words.chosen(1), workflow)}
-          submit={words.act.discard}
+          title={strings.ask.discard(strings.chosen(1), workflow)}
+          submit={strings.act.discard}
           pending={discard.isPending}
           error={discard.error}
           onConfirm={() => discard.mutate()}
           onClose={() => setAsked(false)}
         >
-          {words.discardEffect}
+          {strings.discardEffect}
         </Confirm>
       )}
     </>

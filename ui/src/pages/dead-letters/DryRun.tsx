@@ -2,7 +2,7 @@ import { Alert } from "@mantine/core";
 import { useQueries } from "@tanstack/react-query";
 import { jobQuery, type Action, type Job } from "../../api/deadLetters";
 import { useNameOf } from "../../app/names";
-import { deadLetters as words } from "../../text/deadLetters";
+import { deadLetters as strings } from "../../text/deadLetters";
 
 /** The result of a dry run. */
 export function DryRun({ action, jobs }: { action: Action; jobs: readonly Job[] }) {
@@ -18,10 +18,10 @@ export function DryRun({ action, jobs }: { action: Action; jobs: readonly Job[] 
   return (
     <Alert color={bad ? "red" : "blue"} role="status" p="xs" data-testid="dry-run">
       {bad
-        ? words.dryFailed(bad.message ?? "")
+        ? strings.dryFailed(bad.message ?? "")
         : runs
-          ? words.dryRuns
-          : words.dryDone(
+          ? strings.dryRuns
+          : strings.dryDone(
               action,
               sum("matched"),
               sum("skipped"),

@@ -6,7 +6,7 @@ import { without } from "../../app/searchParams";
 import { useNameOf } from "../../app/names";
 import { useCan } from "../../app/session";
 import { grouped } from "../../format/numbers";
-import { deadLetters as words } from "../../text/deadLetters";
+import { deadLetters as strings } from "../../text/deadLetters";
 import { text } from "../../text/en";
 import type { Go } from "./DeadLettersPage";
 
@@ -32,7 +32,7 @@ export function FilterBar({ causes, filter, total, go }: Props) {
   };
   const isNarrow = Object.keys(filter).length > 0;
   // Searching message contents requires permission to view them.
-  const may = useCan()("getDeadLetter");
+  const can = useCan()("getDeadLetter");
   const [typed, setTyped] = useState(filter.contains ?? "");
   const find = useDebouncedCallback((contains: string) => {
     go((before) => {
@@ -47,15 +47,15 @@ export function FilterBar({ causes, filter, total, go }: Props) {
       return value === null ? rest : { ...rest, [name]: value };
     });
   return (
-    <Group gap="sm" align="flex-end" role="search" aria-label={words.filter}>
+    <Group gap="sm" align="flex-end" role="search" aria-label={strings.filter}>
       {NAMES.map((name) => {
         const chosen = filter[name] ?? null;
         const known = [...choices[name], ...(chosen === null ? [] : [chosen])].filter(Boolean);
         return (
           <Select
             key={name}
-            label={words.by[name]}
-            placeholder={words.any}
+            label={strings.by[name]}
+            placeholder={strings.any}
             data={[...new Set(known)].sort().map((each) => ({
               value: each,
               label: name === "origin" && sinks.has(each) ? nameOf("sink", each) : each,
@@ -66,13 +66,13 @@ export function FilterBar({ causes, filter, total, go }: Props) {
             searchable
             size="xs"
             w={{ base: "calc(50% - 6px)", xs: 170 }}
-            nothingFoundMessage={words.noMatch}
+            nothingFoundMessage={strings.noMatch}
           />
         );
       })}
-      {may && (
+      {can && (
         <TextInput
-          label={words.by.contains}
+          label={strings.by.contains}
           size="xs"
           w={{ base: "calc(50% - 6px)", xs: 200 }}
           value={typed}
@@ -83,7 +83,7 @@ export function FilterBar({ causes, filter, total, go }: Props) {
         />
       )}
       <Switch
-        label={words.closed}
+        label={strings.closed}
         checked={filter.closed === true}
         mb={6}
         onChange={(event) => {
@@ -107,7 +107,7 @@ export function FilterBar({ causes, filter, total, go }: Props) {
         </Button>
       )}
       <Text size="sm" mb={4} ml="auto" role="status">
-        {words.matching(grouped(total))}
+        {strings.matching(grouped(total))}
       </Text>
     </Group>
   );

@@ -9,7 +9,7 @@ import { ActionButton } from "../../components/Action";
 import { ErrorAlert } from "../../components/ErrorAlert";
 import { ServerMessage } from "../../components/ServerMessage";
 import { Ago } from "../../components/Time";
-import { deadLetters as words } from "../../text/deadLetters";
+import { deadLetters as strings } from "../../text/deadLetters";
 import { text } from "../../text/en";
 import { processedCount } from "./selection";
 
@@ -18,8 +18,8 @@ const SHOWN_MS = 15 * 60_000;
 
 /** Running and recently finished jobs, including those of other users. */
 export function Jobs({ workflow }: { workflow?: string | undefined }) {
-  const may = useCan()("listJobs");
-  const { data, error, refetch } = useQuery({ ...jobsQuery(workflow), enabled: may });
+  const can = useCan()("listJobs");
+  const { data, error, refetch } = useQuery({ ...jobsQuery(workflow), enabled: can });
   const [closed, setClosed] = useState<readonly string[]>([]);
   const now = useNow();
   useFresh(data);
@@ -32,7 +32,7 @@ export function Jobs({ workflow }: { workflow?: string | undefined }) {
   if (error && !data) return <ErrorAlert error={error} retry={() => void refetch()} />;
   if (shown.length === 0) return null;
   return (
-    <Stack gap="xs" component="section" aria-label={words.jobs}>
+    <Stack gap="xs" component="section" aria-label={strings.jobs}>
       {shown.map((job) => (
         <JobCard key={job.id} job={job} onClose={() => setClosed([...closed, job.id])} />
       ))}
@@ -83,12 +83,12 @@ function JobCard({ job, onClose }: { job: Job; onClose: () => void }) {
               <Text span c={`var(--mantine-color-${color}-text)`} aria-hidden>
                 {shape}{" "}
               </Text>
-              {words.job.title(action, state, job.workflow)}
+              {strings.job.title(action, state, job.workflow)}
             </Text>
-            <Text size="sm">{words.job.came(job, done)}</Text>
+            <Text size="sm">{strings.job.came(job, done)}</Text>
             {again > 0 && (
               <Text size="sm" fw={600} role="status" data-testid="again">
-                {words.job.again(again)}
+                {strings.job.again(again)}
               </Text>
             )}
           </div>
@@ -98,13 +98,13 @@ function JobCard({ job, onClose }: { job: Job; onClose: () => void }) {
               size="xs"
               variant="default"
               loading={cancel.isPending}
-              aria-label={words.job.cancelOf(action, job.workflow)}
+              aria-label={strings.job.cancelOf(action, job.workflow)}
               onClick={() => cancel.mutate()}
             >
               {text.action.cancel}
             </ActionButton>
           ) : (
-            <ActionIcon variant="subtle" color="gray" aria-label={words.job.close} onClick={onClose}>
+            <ActionIcon variant="subtle" color="gray" aria-label={strings.job.close} onClick={onClose}>
               <IconX size={16} aria-hidden />
             </ActionIcon>
           )}
@@ -112,7 +112,7 @@ function JobCard({ job, onClose }: { job: Job; onClose: () => void }) {
         {runs && (
           <Progress
             value={matched === 0 ? 0 : (done / matched) * 100}
-            aria-label={words.job.progress(done, matched)}
+            aria-label={strings.job.progress(done, matched)}
           />
         )}
         {job.message && (
@@ -121,7 +121,7 @@ function JobCard({ job, onClose }: { job: Job; onClose: () => void }) {
           </Text>
         )}
         <Text size="xs" c="dimmed">
-          {words.job.by(job.by)} <Ago ms={job.ended_ms ?? job.started_ms} />
+          {strings.job.by(job.by)} <Ago ms={job.ended_ms ?? job.started_ms} />
         </Text>
         {cancel.error && <ErrorAlert error={cancel.error} />}
       </Stack>

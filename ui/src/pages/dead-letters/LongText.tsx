@@ -2,7 +2,7 @@ import { Button, Group, Text } from "@mantine/core";
 import { useState } from "react";
 import { grouped } from "../../format/numbers";
 import { CodeText } from "../../components/code/CodeText";
-import { deadLetters as words } from "../../text/deadLetters";
+import { deadLetters as strings } from "../../text/deadLetters";
 import { chunkAt, SHOWN_MAX } from "./payload";
 
 interface Props {
@@ -36,7 +36,7 @@ export function LongText({ label, text, readOnly, focused, onChange }: Props) {
       {isCut && (
         <Group gap="xs">
           <Text size="sm" role="status">
-            {words.piece(grouped(from + 1), grouped(end), grouped(text.length))}
+            {strings.piece(grouped(from + 1), grouped(end), grouped(text.length))}
           </Text>
           <Button
             size="compact-sm"
@@ -44,7 +44,7 @@ export function LongText({ label, text, readOnly, focused, onChange }: Props) {
             disabled={from === 0}
             onClick={() => setPlace(placeOf(text, Math.max(0, from - SHOWN_MAX)))}
           >
-            {words.pieceBefore}
+            {strings.pieceBefore}
           </Button>
           <Button
             size="compact-sm"
@@ -52,7 +52,7 @@ export function LongText({ label, text, readOnly, focused, onChange }: Props) {
             disabled={left === 0}
             onClick={() => setPlace(placeOf(text, end))}
           >
-            {words.pieceAfter}
+            {strings.pieceAfter}
           </Button>
         </Group>
       )}

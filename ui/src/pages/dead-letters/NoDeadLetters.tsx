@@ -1,19 +1,21 @@
 import { Alert } from "@mantine/core";
 import { IconPlugConnectedX } from "@tabler/icons-react";
 import { Empty } from "../../components/Empty";
-import { deadLetters as words } from "../../text/deadLetters";
+import { deadLetters as strings } from "../../text/deadLetters";
 
 /** Names the nodes that did not respond, whose dead letters are unknown. */
 export function UnresponsiveNodes({ nodes }: { nodes: readonly string[] }) {
   if (nodes.length === 0) return null;
   return (
     <Alert color="yellow" icon={<IconPlugConnectedX />} p="xs" data-testid="silent">
-      {words.silent(nodes.join(", "))}
+      {strings.silent(nodes.join(", "))}
     </Alert>
   );
 }
 
 /** The empty state: no open dead letters, at least on the nodes that responded. */
 export function NoDeadLetters({ known }: { known: boolean }) {
-  return <Empty title={known ? words.none : words.noneKnown}>{known ? words.noneHint : undefined}</Empty>;
+  return (
+    <Empty title={known ? strings.none : strings.noneKnown}>{known ? strings.noneHint : undefined}</Empty>
+  );
 }

@@ -10,7 +10,7 @@ import { syntaxError } from "../../forms/JsonText";
 import { ActionButton } from "../../components/Action";
 import { ErrorAlert } from "../../components/ErrorAlert";
 import { saveFile } from "../../components/saveFile";
-import { deadLetters as words } from "../../text/deadLetters";
+import { deadLetters as strings } from "../../text/deadLetters";
 import { text } from "../../text/en";
 import { DiscardOne } from "./DiscardOne";
 import { nameOf } from "./letters";
@@ -35,14 +35,14 @@ export function PayloadEditor({ workflow, letter }: { workflow: string; letter: 
     mutationFn: () => replayLetter(workflow, letter, draft && { payload: forReplay(payload, draft.value) }),
     onSuccess: () => {
       setDraft(undefined);
-      notifications.show({ message: words.replayed(name), color: "teal" });
+      notifications.show({ message: strings.replayed(name), color: "teal" });
     },
     onSettled: () => client.invalidateQueries({ queryKey: ["dead-letters"] }),
   });
   return (
     <Stack gap="xs">
       <Group justify="space-between" gap="xs">
-        <Title order={2}>{words.message}</Title>
+        <Title order={2}>{strings.message}</Title>
         <Group gap="xs">
           <CopyButton value={forReplay(payload, edited)}>
             {({ copied, copy }) => (
@@ -58,14 +58,14 @@ export function PayloadEditor({ workflow, letter }: { workflow: string; letter: 
               saveFile(`dead-letter-${name.replaceAll("/", "-")}.json`, forReplay(payload, edited))
             }
           >
-            {words.download}
+            {strings.download}
           </Button>
         </Group>
       </Group>
-      {!isText && <Text size="sm">{words.binary}</Text>}
+      {!isText && <Text size="sm">{strings.binary}</Text>}
       <LongText
         key={round}
-        label={words.message}
+        label={strings.message}
         text={edited}
         readOnly={readOnly}
         focused={!readOnly}
@@ -86,7 +86,7 @@ export function PayloadEditor({ workflow, letter }: { workflow: string; letter: 
               else replay.mutate();
             }}
           >
-            {warned ? words.replayBroken : draft ? words.replayEdited : words.act.replay}
+            {warned ? strings.replayBroken : draft ? strings.replayEdited : strings.act.replay}
           </ActionButton>
           {draft && (
             <Button
@@ -96,7 +96,7 @@ export function PayloadEditor({ workflow, letter }: { workflow: string; letter: 
                 setRound(round + 1);
               }}
             >
-              {words.undo}
+              {strings.undo}
             </Button>
           )}
           <DiscardOne workflow={workflow} letter={letter} />
@@ -115,10 +115,10 @@ function Changed({ before, after }: { before: string; after: string }) {
     <Stack gap={4} data-testid="changed">
       {isJson(before) && (
         <Text size="sm" role="status" fw={600} {...(fault === undefined ? {} : { c: "red" })}>
-          {fault === undefined ? words.stillJson : words.noJson(fault)}
+          {fault === undefined ? strings.stillJson : strings.noJson(fault)}
         </Text>
       )}
-      <Diff before={was} after={is} label={words.changes} />
+      <Diff before={was} after={is} label={strings.changes} />
     </Stack>
   );
 }

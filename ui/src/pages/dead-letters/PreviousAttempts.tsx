@@ -6,7 +6,7 @@ import { useCan } from "../../app/session";
 import { Diff } from "../../forms/Diff";
 import { ErrorAlert } from "../../components/ErrorAlert";
 import { At } from "../../components/Time";
-import { deadLetters as words } from "../../text/deadLetters";
+import { deadLetters as strings } from "../../text/deadLetters";
 import { nameOf } from "./letters";
 import { differing, forEditing } from "./payload";
 
@@ -26,8 +26,8 @@ export function PreviousAttempts({
   after: string | undefined;
 }) {
   return (
-    <Stack gap="sm" component="section" aria-label={words.earlier}>
-      <Title order={2}>{words.earlier}</Title>
+    <Stack gap="sm" component="section" aria-label={strings.earlier}>
+      <Title order={2}>{strings.earlier}</Title>
       <One workflow={workflow} of={of} after={after} left={SHOWN_MAX} />
     </Stack>
   );
@@ -46,24 +46,24 @@ function One({ workflow, of, after, left }: Props) {
   const { data, error } = useQuery({ ...letterQuery(workflow, of.node, of.seq), enabled: mayRead });
   if (error)
     return asProblem(error).isMissing ? (
-      <Text size="sm">{words.earlierGone(nameOf(of), of.attempts)}</Text>
+      <Text size="sm">{strings.earlierGone(nameOf(of), of.attempts)}</Text>
     ) : (
       <ErrorAlert error={error} />
     );
-  if (!data) return mayRead ? null : <Text size="sm">{words.earlierOne(nameOf(of))}</Text>;
+  if (!data) return mayRead ? null : <Text size="sm">{strings.earlierOne(nameOf(of))}</Text>;
   const before = data.content?.payload ?? "";
   const [was, is] = differing(forEditing(before), forEditing(after ?? before));
   return (
     <>
       <Stack gap={4} data-earlier={nameOf(of)}>
         <Text size="sm" c="dimmed">
-          {nameOf(of)}, <At ms={data.at_ms} />, {words.tried(data.attempts)}
+          {nameOf(of)}, <At ms={data.at_ms} />, {strings.tried(data.attempts)}
         </Text>
         <Text size="sm" style={{ overflowWrap: "anywhere" }}>
-          {data.reason || words.noReason}
+          {data.reason || strings.noReason}
         </Text>
-        <Text size="sm">{was === is ? words.replayedAsIs : words.replayedWith}</Text>
-        {was !== is && <Diff before={was} after={is} label={words.replayedWith} />}
+        <Text size="sm">{was === is ? strings.replayedAsIs : strings.replayedWith}</Text>
+        {was !== is && <Diff before={was} after={is} label={strings.replayedWith} />}
       </Stack>
       {data.replay_of && left > 1 && (
         <One workflow={workflow} of={data.replay_of} after={before} left={left - 1} />

@@ -4,7 +4,7 @@ import { causesQuery, lettersQuery } from "../../api/deadLetters";
 import { ErrorAlert } from "../../components/ErrorAlert";
 import { LinkAnchor } from "../../components/LinkAnchor";
 import { Loaded } from "../../components/Loaded";
-import { deadLetters as words } from "../../text/deadLetters";
+import { deadLetters as strings } from "../../text/deadLetters";
 import { Causes } from "./Causes";
 import type { Go } from "./DeadLettersPage";
 import { FilterBar } from "./FilterBar";
@@ -50,10 +50,10 @@ export function WorkflowDeadLetters({
       {all.length > 0 && (
         <Stack gap="xs">
           <Group gap="sm" align="baseline">
-            <Title order={2}>{isOne ? words.cause : words.causes}</Title>
+            <Title order={2}>{isOne ? strings.cause : strings.causes}</Title>
             {shown.length < all.length && (
               <LinkAnchor to="/dead-letters" search={{ workflow }} size="sm">
-                {words.allCauses(all.length)}
+                {strings.allCauses(all.length)}
               </LinkAnchor>
             )}
           </Group>

@@ -3,7 +3,7 @@ import { useDebouncedValue } from "@mantine/hooks";
 import { useQuery } from "@tanstack/react-query";
 import { useState } from "react";
 import { workflowsQuery } from "../../api/queries";
-import { deadLetters as words } from "../../text/deadLetters";
+import { deadLetters as strings } from "../../text/deadLetters";
 import type { Go } from "./DeadLettersPage";
 
 /** Maximum workflows offered. Type to find others. */
@@ -19,14 +19,14 @@ export function WorkflowSelect({ chosen, go }: { chosen: string | undefined; go:
   if (chosen !== undefined) ids.add(chosen);
   return (
     <Select
-      aria-label={words.workflow}
-      placeholder={words.allWorkflows}
+      aria-label={strings.workflow}
+      placeholder={strings.allWorkflows}
       data={[...ids]}
       value={chosen ?? null}
       searchable
       clearable
-      clearButtonProps={{ "aria-label": words.allWorkflows }}
-      nothingFoundMessage={words.noMatch}
+      clearButtonProps={{ "aria-label": strings.allWorkflows }}
+      nothingFoundMessage={strings.noMatch}
       onSearchChange={setWanted}
       onChange={(workflow) => go(() => (workflow === null ? {} : { workflow }))}
     />

@@ -1,17 +1,17 @@
 import { expect, test } from "vitest";
 import { programOf, unchanged } from "./change";
 
-test("a field that is as it was makes no program", () => {
+test("an unchanged field generates no program", () => {
   expect(programOf([unchanged("amount", "12.50"), unchanged("note", '"a\\nb"')])).toBe("");
 });
 
-test("a field gets another name where it is there, also within others", () => {
+test("renames a field if it exists, including nested fields", () => {
   const city = { ...unchanged("customer.city", '"Oslo"'), name: "city of birth" };
   expect(programOf([city])).toBe('if exists(.customer.city) { ."city of birth" = del(.customer.city) }');
   expect(programOf([{ ...city, name: " " }])).toBe("");
 });
 
-test("a value is replaced where it is the same, and stays of its kind", () => {
+test("replaces a matching value and keeps its type", () => {
   const value = (was: string, typed: string) => programOf([{ ...unchanged("a", was), value: typed }]);
   expect(value('"XXX"', "12")).toBe('if .a == "XXX" { .a = "12" }');
   expect(value("-3", "4")).toBe("if .a == -3 { .a = 4 }");

@@ -43,7 +43,7 @@ function cause(over: Partial<Cause>): Cause {
   };
 }
 
-test("the commonest cause comes first, among equals the one that is still going on", () => {
+test("sorts causes by count, then by most recent occurrence", () => {
   const found = byCount([cause({ count: 2 }), cause({ count: 9 }), cause({ count: 2, last_ms: 8 })]);
   expect(found.map((each) => [each.count, each.last_ms])).toEqual([
     [9, 2],
@@ -52,14 +52,14 @@ test("the commonest cause comes first, among equals the one that is still going 
   ]);
 });
 
-test("a cause narrows the list to what is of it, and is recognised in the address", () => {
+test("a cause maps to a filter and is recognized from the URL", () => {
   const atNode = cause({ origin: { at: "node", id: "map" }, kind: "transform" });
   expect(filterOfCause(cause({}))).toEqual({ origin: "pg", kind: "rejected", reason: "no # left" });
   expect(isOf(atNode, letterSearch(filterOfCause(atNode) as Record<string, unknown>))).toBe(true);
   expect(isOf(cause({}), { kind: "rejected" })).toBe(false);
 });
 
-test("pages over several nodes repeat nothing and leave nothing out", () => {
+test("pages across nodes have no duplicates or gaps", () => {
   const stored = [1, 2, 3, 4].map((seq) => letter("a", seq)).concat([2, 900].map((seq) => letter("b", seq)));
   const ask = (from: number, limit: number) => ({
     total: stored.length,
@@ -78,7 +78,7 @@ test("pages over several nodes repeat nothing and leave nothing out", () => {
   expect(seen.sort()).toEqual(stored.map((each) => each.message_id).sort());
 });
 
-test("nodes that did not answer are named", () => {
+test("names the nodes that did not respond", () => {
   const nodes = [
     { node: "a", answered: true },
     { node: "b", answered: false },
@@ -86,7 +86,7 @@ test("nodes that did not answer are named", () => {
   expect(unresponsiveNodes({ nodes })).toEqual(["b"]);
 });
 
-test("an address is taken over as far as it makes sense", () => {
+test("parses the URL state and ignores invalid values", () => {
   expect(letterSearch({ workflow: 7, closed: true, from: "x", open: "a/b", kind: "" })).toEqual({
     workflow: "7",
     closed: true,
@@ -94,7 +94,7 @@ test("an address is taken over as far as it makes sense", () => {
   expect(opened("node-1/42")).toEqual({ node: "node-1", seq: 42 });
 });
 
-test("what fails again after a replay keeps its age and all its attempts", () => {
+test("a replay that fails again keeps its age and attempt count", () => {
   const before = { node: "a", seq: 1, attempts: 8, first_ms: 100 };
   const again = letter("a", 900, { attempts: 4, replay_of: before });
   expect([failingSinceMs(again), attemptsOf(again)]).toEqual([100, 12]);

@@ -6,30 +6,30 @@ import { compacted, differing, indented, chunkAt, forReplay, SHOWN_MAX, forEditi
  */
 const EXACT = '{"n":9007199254740993,"f":1.10,"e":"\\u00e9 \\"{[,: ","x":[],"x":{},"big":1E400,"a":[1,[2]]}';
 
-test("D13: an edit changes the bytes that somebody changed, and no others", () => {
+test("D13: an edit changes only the edited bytes", () => {
   const shown = forEditing(EXACT);
   expect(shown.split("\n")).toContain('  "n": 9007199254740993,');
   expect(forReplay(EXACT, shown)).toBe(EXACT);
   expect(forReplay(EXACT, shown.replace("1.10", "1.20"))).toBe(EXACT.replace("1.10", "1.20"));
 });
 
-test("D13: what was not packed is edited and sent as it is", () => {
+test("D13: a payload that was not minified is edited and sent as is", () => {
   for (const payload of ['{ "a": 1 }\n', "a,b\r\n1, 2\r\n", '"a  b"', "", '{"a": ', "7"]) {
     expect(forEditing(payload)).toBe(payload);
     expect(forReplay(payload, `${payload} `)).toBe(`${payload} `);
   }
 });
 
-test("an edit that is no JSON any more is not packed: a quote too few would swallow spaces", () => {
+test("invalid JSON is not minified, since a missing quote would lose spaces", () => {
   expect(forReplay('{"a":1}', '{ "a: 1 }')).toBe('{ "a: 1 }');
 });
 
-test("indentation is white space between tokens alone", () => {
+test("indentation only adds whitespace between tokens", () => {
   expect(compacted(indented(EXACT))).toBe(EXACT);
   expect(indented('{"a":[1,{}],"b":[]}')).toBe('{\n  "a": [\n    1,\n    {}\n  ],\n  "b": []\n}');
 });
 
-test("D14: of a large message 64 KiB are shown at once, and its pieces are the whole", () => {
+test("D14: a large message is split into 64 KiB chunks that add up to the whole", () => {
   const lines = Array.from({ length: 20_000 }, (_, at) => `line ${at}`).join("\n");
   for (const text of [lines, "😀".repeat(100_000), `a${"😀".repeat(100_000)}`]) {
     let seen = "";
@@ -45,7 +45,7 @@ test("D14: of a large message 64 KiB are shown at once, and its pieces are the w
   }
 });
 
-test("D14: of a change in a large message the part around it is compared", () => {
+test("D14: a diff of a large message covers only the changed region", () => {
   const text = "x".repeat(1_000_000);
   const [before, after] = differing(`${text}old${text}`, `${text}new${text}`);
   expect(before).toContain("old");

@@ -38,13 +38,13 @@ export function ConnectionSettings({
   onMake: (type: string | undefined) => void;
 }) {
   const side = `${node.type}s` as const;
-  const may = useCan();
+  const can = useCan();
   const [isOpen, { toggle }] = useDisclosure(false);
   const { data: connectors = [] } = useQuery(connectorsQuery);
   const { data: all } = useQuery(connectionsQuery(side, { page: 1, limit: 200 }));
   const kinds = connectors.filter((each) => each.direction === node.type);
   const making = kinds.find((each) => each.type === type);
-  const held = useQuery({
+  const loaded = useQuery({
     ...connectionQuery(side, node.ref_id ?? ""),
     enabled: Boolean(node.ref_id) && !making,
   });
@@ -72,7 +72,7 @@ export function ConnectionSettings({
           else onChoose(value);
         }}
       />
-      {making && may(side === "sources" ? "createSource" : "createSink") && (
+      {making && can(side === "sources" ? "createSource" : "createSink") && (
         <NewConnection
           key={making.type}
           side={side}
@@ -84,16 +84,16 @@ export function ConnectionSettings({
       {!making && node.ref_id && (
         <div>
           <Button size="compact-sm" variant="subtle" aria-expanded={isOpen} onClick={toggle}>
-            {text.settings(held.data ? namesOf(held.data.document).title : node.ref_id)}
+            {text.settings(loaded.data ? namesOf(loaded.data.document).title : node.ref_id)}
           </Button>
           {isOpen && (
             <Stack gap="xs" mt="xs">
               <Text size="xs" c="dimmed">
                 {text.hint}
               </Text>
-              <Loaded query={held}>
+              <Loaded query={loaded}>
                 {(found) => (
-                  <EditConnection key={node.ref_id} side={side} id={node.ref_id ?? ""} held={found} />
+                  <EditConnection key={node.ref_id} side={side} id={node.ref_id ?? ""} loaded={found} />
                 )}
               </Loaded>
             </Stack>

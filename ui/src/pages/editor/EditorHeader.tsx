@@ -18,14 +18,14 @@ const text = editorText.fact;
 /** Shows the draft state, the live version and the workflow's status. None is inferred from another. */
 export function EditorHeader({
   session,
-  held,
+  loaded,
   isDirty,
   changes,
   onChanges,
   children,
 }: {
   session: EditSession;
-  held: LoadedWorkflow | undefined;
+  loaded: LoadedWorkflow | undefined;
   /** Whether the last change has not reached the server yet. */
   isDirty: boolean;
   /** The number of unpublished changes. */
@@ -40,7 +40,7 @@ export function EditorHeader({
   return (
     <header className="workbench-head">
       <Title order={1} fz="lg" style={{ overflowWrap: "anywhere" }}>
-        {held ? (
+        {loaded ? (
           <LinkAnchor to="/workflows/$id" params={{ id }} c="inherit" fz="inherit" fw={600} underline="hover">
             {id}
           </LinkAnchor>
@@ -53,7 +53,7 @@ export function EditorHeader({
         <Text size="sm" span aria-hidden>
           ·
         </Text>
-        {held ? <LiveVersion held={held} /> : <Text size="sm">{text.never}</Text>}
+        {loaded ? <LiveVersion loaded={loaded} /> : <Text size="sm">{text.never}</Text>}
         {changes !== undefined && (
           <Anchor component="button" type="button" size="sm" fw={600} onClick={onChanges}>
             {text.changes(changes)}
@@ -85,8 +85,8 @@ function DraftStatus({ session, isDirty }: { session: EditSession; isDirty: bool
 }
 
 /** The live version, its start time and its status. */
-function LiveVersion({ held }: { held: LoadedWorkflow }) {
-  const { view } = held;
+function LiveVersion({ loaded }: { loaded: LoadedWorkflow }) {
+  const { view } = loaded;
   const [summarized] = useSummarized([view]);
   const zone = useZone((state) => state.zone);
   const status = view.active ? (summarized?.metrics?.status ?? view.status) : undefined;
@@ -113,8 +113,8 @@ function LiveVersion({ held }: { held: LoadedWorkflow }) {
 
 /** Other users with a draft. Their changes go live only when they publish (D4). */
 function OtherDrafts({ id }: { id: string }) {
-  const may = useCan()("listOthersDrafts");
-  const { data: others = [] } = useQuery({ ...otherDraftsQuery(id), enabled: may });
+  const can = useCan()("listOthersDrafts");
+  const { data: others = [] } = useQuery({ ...otherDraftsQuery(id), enabled: can });
   if (others.length === 0) return null;
   return (
     <Text size="sm" c="dimmed" data-testid="others">
@@ -124,14 +124,14 @@ function OtherDrafts({ id }: { id: string }) {
 }
 
 /** Warns that a newer version was published after this draft was started. */
-export function NewerVersionNotice({ session, held }: { session: EditSession; held: LoadedWorkflow }) {
+export function NewerVersionNotice({ session, loaded }: { session: EditSession; loaded: LoadedWorkflow }) {
   const { base: began } = session.kept();
-  const { data: versions } = useQuery(versionsQuery(held.view.id, held.view.version));
-  if (began.text === held.text) return null;
-  const author = versions?.data.find((each) => each.version === held.view.version)?.author ?? "";
+  const { data: versions } = useQuery(versionsQuery(loaded.view.id, loaded.view.version));
+  if (began.text === loaded.text) return null;
+  const author = versions?.data.find((each) => each.version === loaded.view.version)?.author ?? "";
   return (
     <Alert color="yellow" p="xs" radius={0} data-testid="newer">
-      {text.newer(held.view.version, author)}
+      {text.newer(loaded.view.version, author)}
     </Alert>
   );
 }

@@ -10,18 +10,18 @@ import { useOpened } from "./useOpened";
 export function EditorPage() {
   const { id } = useParams({ from: "/inside/workflows/$id/edit" });
   const [round, setRound] = useState(0);
-  return <Opening key={`${id} ${round}`} id={id} onAgain={() => setRound(round + 1)} />;
+  return <Opening key={`${id} ${round}`} id={id} onReload={() => setRound(round + 1)} />;
 }
 
-function Opening({ id, onAgain }: { id: string; onAgain: () => void }) {
-  const { session, held, error } = useOpened(id);
+function Opening({ id, onReload }: { id: string; onReload: () => void }) {
+  const { session, loaded, error } = useOpened(id);
   const navigate = useNavigate();
   if (session) {
     const onNamed = (name: string) => {
       endSession(session);
       void navigate({ to: "/workflows/$id/edit", params: { id: name }, replace: true });
     };
-    return <Workbench session={session} held={held} onAgain={onAgain} onNamed={onNamed} />;
+    return <Workbench session={session} loaded={loaded} onReload={onReload} onNamed={onNamed} />;
   }
-  return error == null ? <Loading /> : <ErrorAlert error={error} retry={onAgain} />;
+  return error == null ? <Loading /> : <ErrorAlert error={error} retry={onReload} />;
 }

@@ -14,7 +14,7 @@ import { workflowText } from "../../text/workflows";
 import { problemsByNode } from "./useFindings";
 
 const text = workflowText.graph;
-const words = editorText.tool;
+const strings = editorText.tool;
 
 /** A button large enough for touch. */
 function Add({ label, onAdd, children }: { label: string; onAdd: (at: DOMRect) => void; children: string }) {
@@ -79,7 +79,7 @@ export function GraphList({
   if (onAdd) {
     nodes.push({
       key: "add",
-      label: words.add,
+      label: strings.add,
       quiet: true,
       cell: (node) => (
         <Group gap="xs">
@@ -89,7 +89,7 @@ export function GraphList({
               label={canvasText.addAfter(node.id, branch)}
               onAdd={(at) => onAdd({ from: node.id, branch }, at)}
             >
-              {branch ?? words.add}
+              {branch ?? strings.add}
             </Add>
           ))}
         </Group>
@@ -97,11 +97,11 @@ export function GraphList({
     });
     edges.push({
       key: "add",
-      label: words.add,
+      label: strings.add,
       quiet: true,
       cell: ({ id, source_id, target_id }) => (
         <Add label={canvasText.insert(source_id, target_id)} onAdd={(at) => onAdd({ edge: id }, at)}>
-          {words.add}
+          {strings.add}
         </Add>
       ),
     });

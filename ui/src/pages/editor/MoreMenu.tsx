@@ -17,15 +17,15 @@ const text = editorText.tool;
 /** The menu of less common actions. */
 export function MoreMenu({
   session,
-  held,
-  mayEdit,
+  loaded,
+  canEdit,
   search,
   onShow,
   onDiscarded,
 }: {
   session: EditSession;
-  held: LoadedWorkflow | undefined;
-  mayEdit: boolean;
+  loaded: LoadedWorkflow | undefined;
+  canEdit: boolean;
   search: EditorSearch;
   onShow: (next: EditorSearch) => void;
   onDiscarded: () => void;
@@ -42,7 +42,7 @@ export function MoreMenu({
     onSuccess: async () => {
       notifications.show({ message: editorText.discard.done });
       setAsked(false);
-      if (held) onDiscarded();
+      if (loaded) onDiscarded();
       else await navigate({ to: "/workflows" });
     },
   });
@@ -59,7 +59,7 @@ export function MoreMenu({
           <Menu.Item onClick={() => onShow(isText ? {} : { view: "text" })}>
             {isText ? text.picture : text.text}
           </Menu.Item>
-          {held && (
+          {loaded && (
             <Menu.Item
               onClick={() =>
                 void navigate({ to: "/workflows/$id", params: { id }, search: { tab: "versions" } })
@@ -68,7 +68,7 @@ export function MoreMenu({
               {text.versions}
             </Menu.Item>
           )}
-          {mayEdit && (
+          {canEdit && (
             <>
               <Menu.Divider />
               <Menu.Item color={DANGER} onClick={() => setAsked(true)}>

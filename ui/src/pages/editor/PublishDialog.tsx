@@ -28,7 +28,7 @@ function documentOf(written: string): JsonObject {
 /** Shows the changes to be published and their effect. */
 export function PublishDialog({
   session,
-  held,
+  loaded,
   mine,
   changes,
   onGo,
@@ -37,7 +37,7 @@ export function PublishDialog({
   onClose,
 }: {
   session: EditSession;
-  held: LoadedWorkflow | undefined;
+  loaded: LoadedWorkflow | undefined;
   /** The draft as text. */
   mine: string;
   changes: readonly string[];
@@ -53,10 +53,10 @@ export function PublishDialog({
   const [name, setName] = useState(() => scalar(session.draft.getState().document["name"]) || session.id);
   const [note, setNote] = useState("");
   const save = useMutation({
-    mutationFn: (wanted: PublishOptions) => publish(session, held, wanted),
+    mutationFn: (wanted: PublishOptions) => publish(session, loaded, wanted),
     onSuccess: async (made) => {
-      const { view } = made.held;
-      client.setQueryData(["workflow", view.id], made.held);
+      const { view } = made.loaded;
+      client.setQueryData(["workflow", view.id], made.loaded);
       if (view.id !== session.id) await deleteDraft(session.id);
       notifications.show({ message: text.done(view.version) });
       // If the start failed, stay open to show the error.
@@ -71,7 +71,7 @@ export function PublishDialog({
   const published = save.data;
   const close = () => (published ? onDone(published) : onClose());
   const problem = save.error ? asProblem(save.error) : undefined;
-  const theirs = held && held.text !== began.text ? held : undefined;
+  const theirs = loaded && loaded.text !== began.text ? loaded : undefined;
   const joined = useMemo(
     () => theirs && mergeDocuments(documentOf(began.text), documentOf(mine), theirs.document),
     [began.text, mine, theirs],
@@ -82,7 +82,7 @@ export function PublishDialog({
     session.kept.setState({ base: { version: view.version, text: present } });
   };
   const go = (start: boolean) => save.mutate({ name, note, start });
-  const isOn = held?.view.active === true;
+  const isOn = loaded?.view.active === true;
   const hasChanges = changes.length > 0;
   return (
     <Modal
@@ -115,10 +115,10 @@ export function PublishDialog({
               <ThreeWayDiff base={began.text} mine={mine} theirs={theirs.text} clashes={joined.clashes} />
             </Conflict>
           ) : (
-            <Changes held={held} mine={mine} changes={changes} />
+            <Changes loaded={loaded} mine={mine} changes={changes} />
           )}
           <Text size="sm">{isOn ? text.running : text.stopped}</Text>
-          {!held && (
+          {!loaded && (
             <TextInput
               label={text.name}
               description={<NewId id={newIdOf(session, name)} />}
@@ -169,15 +169,15 @@ export function PublishDialog({
 }
 
 function Changes({
-  held,
+  loaded,
   mine,
   changes,
 }: {
-  held: LoadedWorkflow | undefined;
+  loaded: LoadedWorkflow | undefined;
   mine: string;
   changes: readonly string[];
 }) {
-  if (!held) return <Text size="sm">{text.first}</Text>;
+  if (!loaded) return <Text size="sm">{text.first}</Text>;
   if (changes.length === 0) return <Text size="sm">{text.nothing}</Text>;
   return (
     <>
@@ -189,7 +189,7 @@ function Changes({
       </List>
       <details>
         <Code component="summary">{text.diff}</Code>
-        <Diff before={held.text} after={mine} label={text.diff} />
+        <Diff before={loaded.text} after={mine} label={text.diff} />
       </details>
     </>
   );

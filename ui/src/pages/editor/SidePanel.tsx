@@ -41,7 +41,7 @@ const NO_FIELDS: ReadonlyMap<string, string> = new Map();
 
 interface Props {
   readonly session: EditSession;
-  readonly held: LoadedWorkflow | undefined;
+  readonly loaded: LoadedWorkflow | undefined;
   readonly workbench: WorkbenchState;
   readonly shown: DraftView;
   readonly problems: readonly ProblemAt[];
@@ -71,12 +71,12 @@ export function SidePanel(props: Props) {
 }
 
 /** Captures the next message entering the live version; `undefined` if none is live. */
-function entering(held: LoadedWorkflow | undefined) {
-  if (!held?.view.active) return undefined;
-  const { nodes, edges } = graphOf(held.document);
+function entering(loaded: LoadedWorkflow | undefined) {
+  if (!loaded?.view.active) return undefined;
+  const { nodes, edges } = graphOf(loaded.document);
   const source = nodes.find((node) => node.type === "source");
   const edge = edges.find((each) => each.source_id === source?.id);
-  return edge && (() => liveSample(held.view.id, edge.id));
+  return edge && (() => liveSample(loaded.view.id, edge.id));
 }
 
 /** Focuses the requested field, or the first one. */
@@ -99,7 +99,7 @@ function useRequestedFocus({ wanted, setWanted }: WorkbenchState, id: string) {
 
 function NodeSide({
   session,
-  held,
+  loaded,
   workbench,
   shown,
   problems,
@@ -177,7 +177,7 @@ function NodeSide({
           ))}
         {node.type === "source" && node.ref_id && (
           <TestMessagePanel
-            held={held}
+            loaded={loaded}
             source={node.ref_id}
             isNext={workbench.wanted === SENDING}
             sample={sample}
@@ -186,7 +186,7 @@ function NodeSide({
         )}
         {!readOnly && (
           <Stack gap="xs" component="section" aria-label={text.preview.title}>
-            <SampleMessage sample={sample} onChange={setSample} onTake={entering(held)} />
+            <SampleMessage sample={sample} onChange={setSample} onTake={entering(loaded)} />
             <Preview id={id} graph={graph} traced={traced} error={error} />
           </Stack>
         )}

@@ -10,13 +10,13 @@ import type { Sample } from "./sample";
 
 /** The endpoint of a push source. It accepts messages only once the workflow is live. */
 export function TestMessagePanel({
-  held,
+  loaded,
   source,
   isNext,
   sample,
   onSent,
 }: {
-  held: LoadedWorkflow | undefined;
+  loaded: LoadedWorkflow | undefined;
   source: string;
   isNext: boolean;
   /** The preview sample. If the user entered it, it becomes the default test message. */
@@ -26,8 +26,8 @@ export function TestMessagePanel({
   const { data } = useQuery(connectionQuery("sources", source));
   const entry = data && entryPoint(data.document);
   if (!entry) return null;
-  const isLive = held && graphOf(held.document).nodes.some((node) => node.ref_id === source);
+  const isLive = loaded && graphOf(loaded.document).nodes.some((node) => node.ref_id === source);
   if (!isLive) return <Text size="sm">{editorText.end.notLive}</Text>;
   const first = sample.origin === "madeUp" ? {} : { first: sample.payload };
-  return <SendTestMessage workflow={held.view} entry={entry} isNext={isNext} {...first} onSent={onSent} />;
+  return <SendTestMessage workflow={loaded.view} entry={entry} isNext={isNext} {...first} onSent={onSent} />;
 }

@@ -40,31 +40,31 @@ const SETTLING_MS = 150;
 /** The editor layout: palette, canvas and side panel. */
 export function Workbench({
   session,
-  held,
-  onAgain,
+  loaded,
+  onReload,
   onNamed,
 }: {
   session: EditSession;
-  held: LoadedWorkflow | undefined;
+  loaded: LoadedWorkflow | undefined;
   /** Reloads the workflow after the draft was published or discarded. */
-  onAgain: () => void;
+  onReload: () => void;
   /** Called when the workflow was published under a different ID. */
   onNamed: (id: string) => void;
 }) {
-  const mayEdit = useCan()("updateWorkflow");
+  const canEdit = useCan()("updateWorkflow");
   const workbench = useWorkbench(session);
   const shown = useGraph(session.draft);
   const { document, graph, connectors, guarantees } = shown;
   const [isPublishing, setPublishing] = useState(false);
   const kept = session.kept();
-  const problems = useFindings(document, mayEdit);
+  const problems = useFindings(document, canEdit);
   const kinds = useMemo(() => kindsOf(connectors), [connectors]);
   const hasRoom = useMediaQuery("(min-width: 62em)", true, { getInitialValueInEffect: false });
 
   const [hasMap, setMap] = useLocalStorage({ key: "hermod-overview", defaultValue: false });
   const toggleMap = () => setMap(!hasMap);
 
-  useEffect(() => (mayEdit ? autosave(session) : undefined), [session, mayEdit]);
+  useEffect(() => (canEdit ? autosave(session) : undefined), [session, canEdit]);
   useEditorKeys(
     {
       ...workbench.keys,
@@ -76,7 +76,7 @@ export function Workbench({
       close: workbench.close,
       map: toggleMap,
     },
-    mayEdit,
+    canEdit,
   );
 
   // The header's draft status may lag behind the canvas, but the document to publish must not.
@@ -84,9 +84,9 @@ export function Workbench({
   const compared = isPublishing ? document : settled;
   const mine = useMemo(() => printExact(compared), [compared]);
   const published = useMemo(() => {
-    const found = parseExact(held?.text ?? "{}");
+    const found = parseExact(loaded?.text ?? "{}");
     return isObject(found) ? found : {};
-  }, [held?.text]);
+  }, [loaded?.text]);
   const changes = useMemo(() => differences(published, compared), [published, compared]);
 
   const counts = useMemo(() => problemsByNode(graph, problems), [graph, problems]);
@@ -102,7 +102,7 @@ export function Workbench({
   const notes = document["notes"];
   const buttons = (
     <>
-      {mayEdit && <EditTools workbench={workbench} hasPicture />}
+      {canEdit && <EditTools workbench={workbench} hasPicture />}
       <MinimapToggle isOn={hasMap} onToggle={toggleMap} />
     </>
   );
@@ -111,30 +111,30 @@ export function Workbench({
       <div className="workbench">
         <EditorHeader
           session={session}
-          held={held}
-          isDirty={mayEdit && (compared !== document || mine !== kept.text)}
-          changes={held && changes.length > 0 ? changes.length : undefined}
+          loaded={loaded}
+          isDirty={canEdit && (compared !== document || mine !== kept.text)}
+          changes={loaded && changes.length > 0 ? changes.length : undefined}
           onChanges={() => setPublishing(true)}
         >
-          {mayEdit && <ProblemList problems={problems} onGo={workbench.go} />}
-          {held && <StartStop workflow={held.view} />}
-          {mayEdit && <Button onClick={() => setPublishing(true)}>{text.publish.action}</Button>}
+          {canEdit && <ProblemList problems={problems} onGo={workbench.go} />}
+          {loaded && <StartStop workflow={loaded.view} />}
+          {canEdit && <Button onClick={() => setPublishing(true)}>{text.publish.action}</Button>}
           <MoreMenu
             session={session}
-            held={held}
-            mayEdit={mayEdit}
+            loaded={loaded}
+            canEdit={canEdit}
             search={search}
             onShow={workbench.show}
-            onDiscarded={onAgain}
+            onDiscarded={onReload}
           />
         </EditorHeader>
-        {!mayEdit && <Alert color="gray" p="xs" radius={0} title={text.readOnly} />}
-        {held && <NewerVersionNotice session={session} held={held} />}
+        {!canEdit && <Alert color="gray" p="xs" radius={0} title={text.readOnly} />}
+        {loaded && <NewerVersionNotice session={session} loaded={loaded} />}
         <div className="workbench-body">
-          {mayEdit && !isText && <Palette kinds={kinds} onAdd={addKind} />}
+          {canEdit && !isText && <Palette kinds={kinds} onAdd={addKind} />}
           <main className="workbench-middle" {...dropping(kinds, workbench)}>
             {isText ? (
-              <TextView key={workbench.round} draft={session.draft} readOnly={!mayEdit} problems={problems} />
+              <TextView key={workbench.round} draft={session.draft} readOnly={!canEdit} problems={problems} />
             ) : hasRoom ? (
               <Canvas
                 graph={graph}
@@ -144,12 +144,12 @@ export function Workbench({
                 onOpen={workbench.open}
                 beside={EDITOR_OVERLAYS}
                 edgeTone={edgeTone}
-                {...(mayEdit ? { edit: workbench.editing } : {})}
+                {...(canEdit ? { edit: workbench.editing } : {})}
                 buttons={buttons}
                 handle={workbench.canvas}
               >
                 {hasMap && <Minimap graph={graph} />}
-                {mayEdit ? (
+                {canEdit ? (
                   <Notes of={notes} notes={workbench.notes} />
                 ) : (
                   notes !== undefined && <StickyNotes notes={notes} />
@@ -157,7 +157,7 @@ export function Workbench({
               </Canvas>
             ) : (
               <>
-                {mayEdit && (
+                {canEdit && (
                   <Group gap="xs" mb="sm">
                     <EditTools workbench={workbench} hasPicture={false} />
                   </Group>
@@ -167,32 +167,32 @@ export function Workbench({
                   problems={problems}
                   guarantees={guarantees}
                   onOpen={workbench.open}
-                  onAdd={mayEdit ? workbench.editing.onAdd : undefined}
+                  onAdd={canEdit ? workbench.editing.onAdd : undefined}
                 />
-                {mayEdit ? (
+                {canEdit ? (
                   <ListedNotes of={notes} notes={workbench.notes} />
                 ) : (
                   notes !== undefined && <NoteList notes={notes} title={noteText.title} />
                 )}
               </>
             )}
-            {mayEdit && <AddStep kinds={kinds} graph={graph} workbench={workbench} />}
+            {canEdit && <AddStep kinds={kinds} graph={graph} workbench={workbench} />}
           </main>
           {!isText && (
             <SidePanel
               session={session}
-              held={held}
+              loaded={loaded}
               workbench={workbench}
               shown={shown}
               problems={problems}
-              readOnly={!mayEdit}
+              readOnly={!canEdit}
             />
           )}
         </div>
         {isPublishing && (
           <PublishDialog
             session={session}
-            held={held}
+            loaded={loaded}
             mine={mine}
             changes={changes}
             onGo={(pointer) => {
@@ -201,9 +201,9 @@ export function Workbench({
             }}
             onTheirs={() => {
               endSession(session);
-              onAgain();
+              onReload();
             }}
-            onDone={({ held: made }) => {
+            onDone={({ loaded: made }) => {
               setPublishing(false);
               if (made.view.id !== session.id) {
                 onNamed(made.view.id);

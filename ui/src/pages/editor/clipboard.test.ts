@@ -10,7 +10,7 @@ const document = {
   notes: [{ id: "note-1", text: "mine" }],
 };
 
-test("nodes come with their notes, below what is there", () => {
+test("pastes nodes with their notes below the existing content", () => {
   const part = parseFragment(serializeFragment({ graph: graphOf(document), notes: [note] }));
   if (!part) throw new Error("nothing was read");
   expect(sizeOf(part)).toBe("1 step, 1 note");
@@ -21,7 +21,7 @@ test("nodes come with their notes, below what is there", () => {
   expect(mine).toEqual({ ...note, id: "note-2", y: y - 60 });
 });
 
-test("a note can be copied alone, and what is no part of a workflow is refused", () => {
+test("copies a single note, and rejects content that is not a workflow fragment", () => {
   const part = parseFragment(serializeFragment({ graph: { nodes: [], edges: [] }, notes: [note] }));
   expect(part && notesIn(pasteInto(document, part).document["notes"])).toHaveLength(2);
   expect(parseFragment('{"nodes": []}')).toBeUndefined();

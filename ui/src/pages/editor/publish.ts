@@ -15,7 +15,7 @@ export interface PublishOptions {
 
 /** The result. Publishing and starting succeed or fail independently. */
 export interface PublishResult {
-  readonly held: LoadedWorkflow;
+  readonly loaded: LoadedWorkflow;
   readonly notStarted: unknown;
 }
 
@@ -58,12 +58,12 @@ export async function publish(
   await send(session);
   const { base } = session.kept.getState();
   const { document } = session.draft.getState();
-  let held: LoadedWorkflow;
-  if (!present) held = await create(session, document, { name, note });
+  let loaded: LoadedWorkflow;
+  if (!present) loaded = await create(session, document, { name, note });
   else if (present.text !== base.text) throw new Problem(412, {});
   else {
     const mine = printExact(document);
-    held = await saveEdit({
+    loaded = await saveEdit({
       id: present.view.id,
       base: base.text,
       text: mine,
@@ -71,14 +71,14 @@ export async function publish(
       message: note,
     });
   }
-  const { view, text } = held;
-  session.draft.getState().settle(held.document);
+  const { view, text } = loaded;
+  session.draft.getState().settle(loaded.document);
   session.kept.setState({ base: { version: view.version, text }, text, atMs: undefined, failed: undefined });
-  if (!start || view.active) return { held, notStarted: undefined };
+  if (!start || view.active) return { loaded, notStarted: undefined };
   try {
     await startWorkflow(view.id);
-    return { held, notStarted: undefined };
+    return { loaded, notStarted: undefined };
   } catch (error) {
-    return { held, notStarted: error };
+    return { loaded, notStarted: error };
   }
 }

@@ -33,7 +33,7 @@ const isInPicture = (target: EventTarget | null) =>
  * Editor keyboard shortcuts. Single letters work only on the canvas; shortcuts that are hard to trigger by
  * accident work everywhere.
  */
-export function useEditorKeys(keys: EditorKeys, mayEdit: boolean): void {
+export function useEditorKeys(keys: EditorKeys, canEdit: boolean): void {
   useWindowEvent("keydown", (event) => {
     const mod = event.ctrlKey || event.metaKey;
     const key = event.key.toLowerCase();
@@ -46,7 +46,7 @@ export function useEditorKeys(keys: EditorKeys, mayEdit: boolean): void {
       act(keys.save);
       return;
     }
-    if (mod && key === "enter" && mayEdit) {
+    if (mod && key === "enter" && canEdit) {
       act(keys.publish);
       return;
     }
@@ -59,7 +59,7 @@ export function useEditorKeys(keys: EditorKeys, mayEdit: boolean): void {
       act(keys.map);
       return;
     }
-    if (!mayEdit) return;
+    if (!canEdit) return;
     if (mod && key === "z") {
       act(event.shiftKey ? keys.redo : keys.undo);
       return;
@@ -91,11 +91,11 @@ export function useEditorKeys(keys: EditorKeys, mayEdit: boolean): void {
     written(event, keys.copy());
   });
   useWindowEvent("cut", (event) => {
-    if (mayEdit && !isElsewhere(event.target)) written(event, keys.cut());
+    if (canEdit && !isElsewhere(event.target)) written(event, keys.cut());
   });
   useWindowEvent("paste", (event) => {
     const text = event.clipboardData?.getData("text/plain");
-    if (!mayEdit || isElsewhere(event.target) || !text) return;
+    if (!canEdit || isElsewhere(event.target) || !text) return;
     event.preventDefault();
     keys.paste(text);
   });

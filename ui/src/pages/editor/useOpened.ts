@@ -10,7 +10,7 @@ import { startSession, localBackupOf, activeSession, type EditSession } from "./
 export interface OpenedWorkflow {
   readonly session: EditSession | undefined;
   /** The published workflow; `undefined` if it is new. */
-  readonly held: LoadedWorkflow | undefined;
+  readonly loaded: LoadedWorkflow | undefined;
   readonly error: unknown;
 }
 
@@ -19,27 +19,27 @@ const empty = (id: string): JsonObject => ({ id, nodes: [], edges: [] });
 /** Opens the user's draft, or else the published version, or else a new workflow. */
 export function useOpened(id: string): OpenedWorkflow {
   const { username } = useMe();
-  const may = useCan()("saveDraft");
+  const can = useCan()("saveDraft");
   const [session, setSession] = useState(() => activeSession(username, id));
   const workflow = useQuery(workflowQuery(id));
   const isNew = workflow.error !== null && asProblem(workflow.error).isMissing;
-  const held = isNew ? undefined : workflow.data;
-  const draft = useQuery({ ...draftQuery(id), enabled: may && !session });
+  const loaded = isNew ? undefined : workflow.data;
+  const draft = useQuery({ ...draftQuery(id), enabled: can && !session });
 
   const [copy] = useState(() => localBackupOf(username, id));
   const kept = copy && copy.changedMs > (draft.data?.changedMs ?? 0) ? copy : draft.data;
-  const present = held?.view.version;
+  const present = loaded?.view.version;
   const base = kept ? kept.base : present;
   // A draft is compared with its base version, which may no longer be the latest.
   const older = useQuery({
     ...versionQuery(id, base ?? 0),
     enabled: !session && base !== undefined && base !== present,
   });
-  const isReady = (isNew || held) && (!may || draft.isFetched) && (base === present || older.isFetched);
+  const isReady = (isNew || loaded) && (!can || draft.isFetched) && (base === present || older.isFetched);
   if (!session && isReady && !draft.error && !older.error) {
     const text =
-      base === undefined ? printExact(empty(id)) : ((base === present ? held?.text : older.data) ?? "");
-    const document = kept?.document ?? held?.document ?? empty(id);
+      base === undefined ? printExact(empty(id)) : ((base === present ? loaded?.text : older.data) ?? "");
+    const document = kept?.document ?? loaded?.document ?? empty(id);
     setSession(
       startSession(username, id, document, {
         base: { version: base, text },
@@ -48,5 +48,5 @@ export function useOpened(id: string): OpenedWorkflow {
       }),
     );
   }
-  return { session, held, error: isNew ? draft.error : (workflow.error ?? draft.error ?? older.error) };
+  return { session, loaded, error: isNew ? draft.error : (workflow.error ?? draft.error ?? older.error) };
 }

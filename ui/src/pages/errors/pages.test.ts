@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { blocks, errorPage } from "./pages";
 
-test("the page of a code is built in, with its cause and what to do", () => {
+test("an error code's page is built in, with its cause and remedy", () => {
   const page = errorPage("HMD-0010");
   const [title, cause, ...rest] = blocks(page ?? "");
   expect([title, cause?.text]).toEqual([{ depth: 1, text: "HMD-0010: workflow failed" }, "Cause"]);
@@ -9,6 +9,6 @@ test("the page of a code is built in, with its cause and what to do", () => {
   expect(errorPage("HMD-9999")).toBeUndefined();
 });
 
-test("of a link its words stay", () => {
+test("links are reduced to their text", () => {
   expect(blocks("See [the\nlist](../a.md#b).")).toEqual([{ depth: 0, text: "See the list." }]);
 });

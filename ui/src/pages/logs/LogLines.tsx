@@ -6,7 +6,7 @@ import type { LogLevel, LogLine } from "../../api/logs";
 import { useZone } from "../../app/clock";
 import { absolute } from "../../format/time";
 import { LinkAnchor } from "../../components/LinkAnchor";
-import { logs as words } from "../../text/logs";
+import { logs as strings } from "../../text/logs";
 import { text } from "../../text/en";
 import "./logs.css";
 
@@ -58,7 +58,7 @@ export function LogLines({ lines, follows, pause, resume }: Props) {
       className="log"
       role="log"
       aria-live="off"
-      aria-label={words.title}
+      aria-label={strings.title}
       tabIndex={0}
       onScroll={onScroll}
     >
@@ -116,7 +116,7 @@ const Line = memo(function Line({ line }: { line: LogLine }) {
             className="log-workflow"
             to="/logs"
             search={(before) => ({ ...before, workflow: line.workflow ?? "" })}
-            aria-label={words.only(line.workflow)}
+            aria-label={strings.only(line.workflow)}
           >
             {line.workflow}
           </LinkAnchor>
@@ -128,8 +128,8 @@ const Line = memo(function Line({ line }: { line: LogLine }) {
       </span>
       <CopyButton value={JSON.stringify(line)}>
         {({ copied, copy }) => (
-          <Tooltip label={copied ? text.state.copied : words.copy}>
-            <ActionIcon variant="subtle" color="gray" size={24} onClick={copy} aria-label={words.copy}>
+          <Tooltip label={copied ? text.state.copied : strings.copy}>
+            <ActionIcon variant="subtle" color="gray" size={24} onClick={copy} aria-label={strings.copy}>
               {copied ? <IconCheck size={16} aria-hidden /> : <IconCopy size={16} aria-hidden />}
             </ActionIcon>
           </Tooltip>

@@ -14,7 +14,7 @@ import { Empty } from "../../components/Empty";
 import { ErrorAlert } from "../../components/ErrorAlert";
 import { Loading } from "../../components/Loaded";
 import { Page } from "../../components/Page";
-import { logs as words } from "../../text/logs";
+import { logs as strings } from "../../text/logs";
 import { text } from "../../text/en";
 import { LogLines } from "./LogLines";
 import type { LogSearch } from "./search";
@@ -30,7 +30,7 @@ export function LogsPage() {
   const navigate = useNavigate();
   const go: Go = (change) => void navigate({ to: "/logs", search: change, replace: true });
   return (
-    <Page title={words.title}>
+    <Page title={strings.title}>
       <Filter search={search} go={go} />
       {search.at === undefined ? (
         <Tailed key={`${search.level ?? ""} ${search.workflow ?? ""}`} search={search} go={go} />
@@ -56,11 +56,11 @@ function Filter({ search, go }: { search: LogSearch; go: Go }) {
   }, 200);
   const isNarrow = Object.keys(search).length > 0;
   return (
-    <Group gap="sm" align="flex-end" role="search" aria-label={words.filter}>
+    <Group gap="sm" align="flex-end" role="search" aria-label={strings.filter}>
       <Select
-        label={words.level}
+        label={strings.level}
         w={{ base: "calc(50% - 6px)", xs: 150 }}
-        data={LEVELS.map((level) => ({ value: level, label: words.atLeast[level] }))}
+        data={LEVELS.map((level) => ({ value: level, label: strings.atLeast[level] }))}
         value={search.level ?? "debug"}
         allowDeselect={false}
         onChange={(value) => {
@@ -72,8 +72,8 @@ function Filter({ search, go }: { search: LogSearch; go: Go }) {
         }}
       />
       <Select
-        label={words.workflow}
-        placeholder={words.any}
+        label={strings.workflow}
+        placeholder={strings.any}
         w={{ base: "calc(50% - 6px)", xs: 220 }}
         data={[...ids].sort()}
         value={search.workflow ?? null}
@@ -88,7 +88,7 @@ function Filter({ search, go }: { search: LogSearch; go: Go }) {
         }
       />
       <TextInput
-        label={words.text}
+        label={strings.text}
         w={{ base: "100%", xs: 240 }}
         value={typed}
         onChange={(event) => {
@@ -121,24 +121,24 @@ function Tailed({ search, go }: { search: LogSearch; go: Go }) {
       {lostAtMs !== undefined && <Lost sinceMs={lostAtMs} />}
       {tail.restarted && (
         <Alert color="blue" p="xs">
-          {words.restarted}
+          {strings.restarted}
         </Alert>
       )}
       <Group gap="xs" mih={36} fz="sm">
         <Button variant={tail.follows ? "light" : "filled"} size="xs" onClick={tail.follows ? pause : resume}>
-          {tail.follows ? words.pause : fresh > 0 ? words.fresh(grouped(fresh)) : words.follow}
+          {tail.follows ? strings.pause : fresh > 0 ? strings.fresh(grouped(fresh)) : strings.follow}
         </Button>
-        <span role="status">{tail.follows ? words.following : words.still}</span>
+        <span role="status">{tail.follows ? strings.following : strings.still}</span>
         {tail.missed > 0 && (
           <Group gap="xs" role="status" data-testid="missed">
-            {words.missed(grouped(tail.missed))}
+            {strings.missed(grouped(tail.missed))}
             <Button variant="subtle" size="xs" onClick={reload}>
-              {words.reload}
+              {strings.reload}
             </Button>
           </Group>
         )}
         <span style={{ marginInlineStart: "auto" }}>
-          {words.count(grouped(shown.length), grouped(tail.lines.length), search.text !== undefined)}
+          {strings.count(grouped(shown.length), grouped(tail.lines.length), search.text !== undefined)}
         </span>
       </Group>
       {!isLoaded && tail.lines.length === 0 ? (
@@ -156,7 +156,7 @@ function Lost({ sinceMs }: { sinceMs: number }) {
   const now = useNow();
   return (
     <Alert color="yellow" icon={<IconPlugConnectedX />} p="xs" role="status">
-      {words.lost(span(now - sinceMs))}
+      {strings.lost(span(now - sinceMs))}
     </Alert>
   );
 }
@@ -165,16 +165,16 @@ function None({ search, held, go }: { search: LogSearch; held: number; go: Go })
   if (search.text !== undefined && held > 0)
     return (
       <Empty
-        title={text.state.noneMatches(words.lines(grouped(held)))}
+        title={text.state.noneMatches(strings.lines(grouped(held)))}
         action={
           <Button variant="light" onClick={() => go((before) => without(before, "text"))}>
             {text.state.clear}
           </Button>
         }
       >
-        {words.noneHint}
+        {strings.noneHint}
       </Empty>
     );
   const isNarrow = search.level !== undefined || search.workflow !== undefined;
-  return <Empty title={isNarrow ? words.noneFits : words.none}>{words.noneYet}</Empty>;
+  return <Empty title={isNarrow ? strings.noneFits : strings.none}>{strings.noneYet}</Empty>;
 }

@@ -4,7 +4,7 @@ import { logsAroundQuery } from "../../api/logs";
 import { Empty } from "../../components/Empty";
 import { Loaded } from "../../components/Loaded";
 import { At } from "../../components/Time";
-import { logs as words } from "../../text/logs";
+import { logs as strings } from "../../text/logs";
 import { LogLines } from "./LogLines";
 import type { LogSearch } from "./search";
 import { linesContaining } from "./tail";
@@ -20,17 +20,17 @@ export function PastLogs({ search, at, onEnd }: { search: LogSearch; at: number;
     <>
       <Group gap="xs" mih={36} fz="sm">
         <Button size="xs" variant="light" onClick={onEnd}>
-          {words.follow}
+          {strings.follow}
         </Button>
         <span role="status">
-          {words.then} <At ms={at} />
+          {strings.then} <At ms={at} />
         </span>
       </Group>
       <Loaded query={query}>
         {({ data }) => {
           const shown = linesContaining(data, text);
           return shown.length === 0 ? (
-            <Empty title={words.noneThen}>{words.noneThenHint}</Empty>
+            <Empty title={strings.noneThen}>{strings.noneThenHint}</Empty>
           ) : (
             <LogLines lines={shown} follows={false} pause={still} resume={still} />
           );

@@ -13,7 +13,7 @@ const lines = (from: number, until: number) =>
   Array.from({ length: until - from }, (_, at) => line(from + at));
 const numbers = (list: readonly LogLine[]) => list.map((each) => each.sequence);
 
-test("D17: lines hold still while somebody reads, and those that come wait", () => {
+test("D17: new lines are buffered while paused", () => {
   const reading = paused(arrived(EMPTY, lines(0, 3)));
   const later = arrived(arrived(reading, lines(3, 5)), lines(4, 6));
   expect(later.lines).toBe(reading.lines);
@@ -23,24 +23,24 @@ test("D17: lines hold still while somebody reads, and those that come wait", () 
   expect([again.follows, again.waiting.length]).toEqual([true, 0]);
 });
 
-test("what is sent twice is shown once: the stream and the question overlap", () => {
+test("lines from both the stream and the request are deduplicated", () => {
   const tail = caughtUp(arrived(EMPTY, lines(0, 3)), { data: lines(1, 5), next: 5 });
   expect(numbers(tail.lines)).toEqual([0, 1, 2, 3, 4]);
 });
 
-test("D15: memory is bounded, and what falls out while waiting is told", () => {
+test("D15: memory is bounded, and lines dropped while paused are counted", () => {
   expect(arrived(EMPTY, lines(0, RETAINED_MAX + 5)).lines).toHaveLength(RETAINED_MAX);
   const waiting = arrived(paused(EMPTY), lines(0, RETAINED_MAX + 5));
   expect([waiting.waiting.length, waiting.missed]).toEqual([RETAINED_MAX, 5]);
 });
 
-test("a node that was started anew begins its numbers again", () => {
+test("a node restart resets sequence numbers", () => {
   const before = caughtUp(EMPTY, { data: lines(0, 9), next: 9 });
   const after = caughtUp(before, { data: lines(0, 2), next: 2 });
   expect([numbers(after.lines), after.restarted]).toEqual([[0, 1], true]);
 });
 
-test("text is looked for in all that a line says", () => {
+test("text search covers the whole line", () => {
   const list = [{ ...line(1, "Sink refuses"), workflow: "orders" }, line(2, "started")];
   expect(numbers(linesContaining(list, "REFUSES"))).toEqual([1]);
   expect(numbers(linesContaining(list, "orders"))).toEqual([1]);

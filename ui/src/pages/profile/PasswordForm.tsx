@@ -12,13 +12,13 @@ export function PasswordForm() {
   const me = useMe();
   const [current, setCurrent] = useState("");
   const [next, setNext] = useState("");
-  const words = profileText.password;
+  const strings = profileText.password;
   const change = useMutation({
     mutationFn: () => changePassword({ current, new: next }),
     onSuccess: () => {
       setCurrent("");
       setNext("");
-      notifications.show({ message: words.done, color: "teal" });
+      notifications.show({ message: strings.done, color: "teal" });
     },
   });
   return (
@@ -32,15 +32,15 @@ export function PasswordForm() {
         {/* Password managers read the username from here. */}
         <input type="hidden" name="username" autoComplete="username" value={me.username} />
         <PasswordInput
-          label={words.current}
+          label={strings.current}
           autoComplete="current-password"
           required
           value={current}
           onChange={(event) => setCurrent(event.currentTarget.value)}
         />
         <PasswordInput
-          label={words.next}
-          description={words.nextHint}
+          label={strings.next}
+          description={strings.nextHint}
           autoComplete="new-password"
           required
           minLength={12}
@@ -50,7 +50,7 @@ export function PasswordForm() {
         />
         {change.error && <ErrorAlert error={change.error} />}
         <Button type="submit" variant="default" loading={change.isPending} style={{ alignSelf: "start" }}>
-          {words.submit}
+          {strings.submit}
         </Button>
       </Stack>
     </form>

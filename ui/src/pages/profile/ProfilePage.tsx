@@ -12,16 +12,16 @@ import { Tokens } from "./Tokens";
 /** The current user's account page. */
 export function ProfilePage() {
   const me = useMe();
-  const words = profileText.me;
+  const strings = profileText.me;
   return (
     <Page title={profileText.title}>
       <SimpleGrid cols={{ base: 1, md: 2, xl: 3 }}>
-        <Section title={words.title} hint={profileText.roleNote}>
+        <Section title={strings.title} hint={profileText.roleNote}>
           <Facts
             facts={[
-              [words.username, me.username],
-              [words.fullName, me.full_name || "–"],
-              [words.role, me.role],
+              [strings.username, me.username],
+              [strings.fullName, me.full_name || "–"],
+              [strings.role, me.role],
             ]}
           />
         </Section>

@@ -14,7 +14,7 @@ import { StackTable, type Column } from "../../components/StackTable";
 import { Ago } from "../../components/Time";
 import { profileText } from "../../text/users";
 
-const words = profileText.sessions;
+const strings = profileText.sessions;
 
 /** The current user's sessions, which can be ended individually or all at once. */
 export function Sessions() {
@@ -25,32 +25,32 @@ export function Sessions() {
     mutationFn: endSession,
     onSuccess: async () => {
       await client.invalidateQueries({ queryKey: sessionsQuery.queryKey });
-      notifications.show({ message: words.ended, color: "teal" });
+      notifications.show({ message: strings.ended, color: "teal" });
     },
   });
   const columns: Column<Session>[] = [
-    { key: "address", label: words.address, cell: (session) => session.address },
-    { key: "opened", label: words.opened, cell: (session) => <Ago ms={session.opened_at} /> },
-    { key: "seen", label: words.seen, cell: (session) => <Ago ms={session.seen_at} /> },
+    { key: "address", label: strings.address, cell: (session) => session.address },
+    { key: "opened", label: strings.opened, cell: (session) => <Ago ms={session.opened_at} /> },
+    { key: "seen", label: strings.seen, cell: (session) => <Ago ms={session.seen_at} /> },
     {
       key: "end",
-      label: words.end,
+      label: strings.end,
       quiet: true,
       end: true,
       cell: (session) =>
         session.current ? (
           <Text span size="sm" c="dimmed">
-            {words.current}
+            {strings.current}
           </Text>
         ) : (
           <Button
             size="xs"
             variant="default"
-            aria-label={words.endOf(session.address)}
+            aria-label={strings.endOf(session.address)}
             loading={end.isPending && end.variables === session.id}
             onClick={() => end.mutate(session.id)}
           >
-            {words.end}
+            {strings.end}
           </Button>
         ),
     },
@@ -60,7 +60,7 @@ export function Sessions() {
       <Loaded query={query}>
         {({ data }) => (
           <StackTable
-            label={words.title}
+            label={strings.title}
             rows={data.filter((session) => session.user === me.username)}
             columns={columns}
             rowKey={(session) => session.id}
@@ -89,19 +89,19 @@ function Everywhere() {
   return (
     <Group>
       <Button variant="default" onClick={ask.open}>
-        {words.submit}
+        {strings.submit}
       </Button>
       {asked && (
         <Confirm
           danger
-          title={words.confirmTitle}
-          submit={words.submit}
+          title={strings.confirmTitle}
+          submit={strings.submit}
           pending={out.isPending}
           error={out.error}
           onConfirm={() => out.mutate()}
           onClose={ask.close}
         >
-          {words.confirm}
+          {strings.confirm}
         </Confirm>
       )}
     </Group>

@@ -21,11 +21,11 @@ import { FormDialog } from "../../components/FormDialog";
 import { text } from "../../text/en";
 import { profileText } from "../../text/users";
 
-const words = profileText.tokens;
+const strings = profileText.tokens;
 
-type Expiration = keyof typeof words.ends;
-const AREAS = Object.entries(words.areas).map(([value, label]) => ({ value, label }));
-const ENDS = Object.entries(words.ends).map(([value, label]) => ({ value, label }));
+type Expiration = keyof typeof strings.ends;
+const AREAS = Object.entries(strings.areas).map(([value, label]) => ({ value, label }));
+const ENDS = Object.entries(strings.ends).map(([value, label]) => ({ value, label }));
 
 /** Creates a token and shows it once. */
 export function TokenDialog({ onClose }: { onClose: () => void }) {
@@ -50,15 +50,15 @@ export function TokenDialog({ onClose }: { onClose: () => void }) {
   if (make.data) return <NewToken token={make.data.token} onClose={onClose} />;
   return (
     <FormDialog
-      title={words.add}
-      submit={words.submit}
+      title={strings.add}
+      submit={strings.submit}
       pending={make.isPending}
       onSubmit={() => make.mutate()}
       onClose={onClose}
     >
       <TextInput
-        label={words.name}
-        description={words.nameHint}
+        label={strings.name}
+        description={strings.nameHint}
         required
         maxLength={100}
         autoComplete="off"
@@ -67,23 +67,23 @@ export function TokenDialog({ onClose }: { onClose: () => void }) {
         onChange={(event) => setName(event.currentTarget.value)}
       />
       <NativeSelect
-        label={words.role}
-        description={words.roleHint}
+        label={strings.role}
+        description={strings.roleHint}
         data={[...rolesUpTo(me.role)]}
         value={role}
         onChange={(event) => setRole(event.currentTarget.value as Role)}
       />
       <MultiSelect
-        label={words.scopes}
-        description={words.scopesHint}
-        placeholder={scopes.length > 0 ? undefined : words.everything}
+        label={strings.scopes}
+        description={strings.scopesHint}
+        placeholder={scopes.length > 0 ? undefined : strings.everything}
         data={AREAS}
         searchable
         value={scopes}
         onChange={(value) => setScopes(value as Scope[])}
       />
       <NativeSelect
-        label={words.end}
+        label={strings.end}
         data={ENDS}
         value={end}
         onChange={(event) => setEnd(event.currentTarget.value as Expiration)}
@@ -99,18 +99,18 @@ function NewToken({ token, onClose }: { token: string; onClose: () => void }) {
     <Modal
       opened
       onClose={onClose}
-      title={words.onceTitle}
+      title={strings.onceTitle}
       closeOnClickOutside={false}
       closeOnEscape={false}
       withCloseButton={false}
     >
       <Stack gap="sm">
         <Alert color="yellow" icon={<IconAlertTriangle />}>
-          {words.once}
+          {strings.once}
         </Alert>
         <Group gap="xs" align="end" wrap="nowrap">
           <TextInput
-            label={words.onceLabel}
+            label={strings.onceLabel}
             readOnly
             value={token}
             style={{ flex: 1 }}
@@ -125,10 +125,10 @@ function NewToken({ token, onClose }: { token: string; onClose: () => void }) {
             )}
           </CopyButton>
         </Group>
-        <Text size="sm">{words.onceUse}</Text>
-        <Code block>{words.header}</Code>
+        <Text size="sm">{strings.onceUse}</Text>
+        <Code block>{strings.header}</Code>
         <Group justify="flex-end">
-          <Button onClick={onClose}>{words.onceClose}</Button>
+          <Button onClick={onClose}>{strings.onceClose}</Button>
         </Group>
       </Stack>
     </Modal>

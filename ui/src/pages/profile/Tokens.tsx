@@ -16,7 +16,7 @@ import { text } from "../../text/en";
 import { profileText } from "../../text/users";
 import { TokenDialog } from "./TokenDialog";
 
-const words = profileText.tokens;
+const strings = profileText.tokens;
 const route = getRouteApi("/inside/profile");
 
 /** The current user's API tokens. Administrators can see everyone's. */
@@ -29,32 +29,32 @@ export function Tokens() {
   const [revoked, setRevoked] = useState<Token>();
   const all = whose === "all" && me.role === "Administrator";
   return (
-    <Paper withBorder p="md" component="section" aria-label={words.title}>
+    <Paper withBorder p="md" component="section" aria-label={strings.title}>
       <Stack gap="sm">
         <Group justify="space-between">
-          <Title order={2}>{words.title}</Title>
+          <Title order={2}>{strings.title}</Title>
           <Group gap="xs">
             {me.role === "Administrator" && (
               <SegmentedControl
                 size="xs"
-                aria-label={words.whose}
+                aria-label={strings.whose}
                 value={all ? "all" : "mine"}
                 onChange={(value) =>
                   void navigate({ search: value === "all" ? { tokens: "all" } : {}, replace: true })
                 }
                 data={[
-                  { value: "mine", label: words.mine },
-                  { value: "all", label: words.all },
+                  { value: "mine", label: strings.mine },
+                  { value: "all", label: strings.all },
                 ]}
               />
             )}
             <Button leftSection={<IconPlus size={16} aria-hidden />} onClick={() => setMaking(true)}>
-              {words.add}
+              {strings.add}
             </Button>
           </Group>
         </Group>
         <Text size="sm" c="dimmed" maw={640}>
-          {words.hint}
+          {strings.hint}
         </Text>
         <Loaded query={query}>
           {({ data }) => (
@@ -81,12 +81,12 @@ function TokenTable({
   owners: boolean;
   onRevoke: (token: Token) => void;
 }) {
-  if (tokens.length === 0) return <Empty title={text.state.none(words.one)}>{words.none}</Empty>;
-  const owner: Column<Token> = { key: "owner", label: words.owner, cell: (token) => token.user };
+  if (tokens.length === 0) return <Empty title={text.state.none(strings.one)}>{strings.none}</Empty>;
+  const owner: Column<Token> = { key: "owner", label: strings.owner, cell: (token) => token.user };
   const columns: Column<Token>[] = [
     {
       key: "name",
-      label: words.name,
+      label: strings.name,
       cell: (token) => (
         <Text span size="sm" fw={600}>
           {token.name}
@@ -94,39 +94,39 @@ function TokenTable({
       ),
     },
     ...(owners ? [owner] : []),
-    { key: "role", label: words.role, plain: true, cell: (token) => token.role },
-    { key: "scopes", label: words.scopes, cell: areasOf },
-    { key: "made", label: words.made, cell: (token) => <Ago ms={token.created_at} /> },
-    { key: "until", label: words.until, cell: (token) => <End token={token} /> },
+    { key: "role", label: strings.role, plain: true, cell: (token) => token.role },
+    { key: "scopes", label: strings.scopes, cell: areasOf },
+    { key: "made", label: strings.made, cell: (token) => <Ago ms={token.created_at} /> },
+    { key: "until", label: strings.until, cell: (token) => <End token={token} /> },
     {
       key: "revoke",
-      label: words.revoke,
+      label: strings.revoke,
       quiet: true,
       end: true,
       cell: (token) => (
         <Button
           size="xs"
           variant="default"
-          aria-label={words.revokeOf(token.name)}
+          aria-label={strings.revokeOf(token.name)}
           onClick={() => onRevoke(token)}
         >
-          {words.revoke}
+          {strings.revoke}
         </Button>
       ),
     },
   ];
-  return <StackTable label={words.title} rows={tokens} columns={columns} rowKey={(token) => token.id} />;
+  return <StackTable label={strings.title} rows={tokens} columns={columns} rowKey={(token) => token.id} />;
 }
 
 function areasOf({ scopes }: Token) {
-  const labels: Readonly<Record<string, string>> = words.areas;
-  return scopes?.map((scope) => labels[scope] ?? scope).join(", ") ?? words.everything;
+  const labels: Readonly<Record<string, string>> = strings.areas;
+  return scopes?.map((scope) => labels[scope] ?? scope).join(", ") ?? strings.everything;
 }
 
 function End({ token }: { token: Token }) {
   const now = useNow();
-  if (!token.expires_at) return words.never;
-  if (Date.parse(token.expires_at) <= now) return words.ended;
+  if (!token.expires_at) return strings.never;
+  if (Date.parse(token.expires_at) <= now) return strings.ended;
   return <At ms={token.expires_at} />;
 }
 
@@ -136,21 +136,21 @@ function RevokeDialog({ token, onClose }: { token: Token; onClose: () => void })
     mutationFn: () => revokeToken(token.id),
     onSuccess: async () => {
       await client.invalidateQueries({ queryKey: tokensQuery.queryKey });
-      notifications.show({ message: words.revoked(token.name), color: "teal" });
+      notifications.show({ message: strings.revoked(token.name), color: "teal" });
       onClose();
     },
   });
   return (
     <Confirm
       danger
-      title={words.revokeTitle(token.name)}
-      submit={words.revoke}
+      title={strings.revokeTitle(token.name)}
+      submit={strings.revoke}
       pending={revoke.isPending}
       error={revoke.error}
       onConfirm={() => revoke.mutate()}
       onClose={onClose}
     >
-      {words.revokeHint(token.user, token.role)}
+      {strings.revokeHint(token.user, token.role)}
     </Confirm>
   );
 }

@@ -8,7 +8,7 @@ import { Loaded } from "../../components/Loaded";
 import { text } from "../../text/en";
 import { profileText } from "../../text/users";
 
-const words = profileText.factor;
+const strings = profileText.factor;
 
 /** Sets up, confirms and disables TOTP two-factor authentication. */
 export function TwoFactor() {
@@ -28,7 +28,7 @@ function Beginning({ onDone }: { onDone: (codes: readonly string[]) => void }) {
   const begin = useMutation({ mutationFn: beginTwoFactor });
   if (!begin.data)
     return (
-      <WithPassword submit={words.begin} change={begin} onSubmit={(password) => begin.mutate(password)} />
+      <WithPassword submit={strings.begin} change={begin} onSubmit={(password) => begin.mutate(password)} />
     );
   return <Confirming {...begin.data} onDone={onDone} />;
 }
@@ -59,18 +59,18 @@ function Confirming({
       }}
     >
       <Stack gap="sm" maw={360}>
-        <Text size="sm">{words.scan}</Text>
+        <Text size="sm">{strings.scan}</Text>
         <img
-          alt={words.picture}
+          alt={strings.picture}
           width={200}
           height={200}
           src={`data:image/svg+xml,${encodeURIComponent(renderSVG(uri))}`}
         />
         <Text size="sm">
-          {words.type} <Code>{secret}</Code>
+          {strings.type} <Code>{secret}</Code>
         </Text>
         <TextInput
-          label={words.code}
+          label={strings.code}
           autoComplete="one-time-code"
           required
           value={code}
@@ -78,7 +78,7 @@ function Confirming({
         />
         {confirm.error && <ErrorAlert error={confirm.error} />}
         <Button type="submit" loading={confirm.isPending} style={{ alignSelf: "start" }}>
-          {words.confirm}
+          {strings.confirm}
         </Button>
       </Stack>
     </form>
@@ -88,7 +88,7 @@ function Confirming({
 function Spare({ codes, onDone }: { codes: readonly string[]; onDone: () => void }) {
   return (
     <Stack gap="sm">
-      <Text size="sm">{words.spare}</Text>
+      <Text size="sm">{strings.spare}</Text>
       <Code block>{codes.join("\n")}</Code>
       <Group gap="xs">
         <CopyButton value={codes.join("\n")}>
@@ -98,7 +98,7 @@ function Spare({ codes, onDone }: { codes: readonly string[]; onDone: () => void
             </Button>
           )}
         </CopyButton>
-        <Button onClick={onDone}>{words.kept}</Button>
+        <Button onClick={onDone}>{strings.kept}</Button>
       </Group>
     </Stack>
   );
@@ -112,8 +112,8 @@ function Ending({ left }: { left: number }) {
   });
   return (
     <Stack gap="sm">
-      <Text size="sm">{words.active(left)}</Text>
-      <WithPassword submit={words.end} change={end} onSubmit={(password) => end.mutate(password)} />
+      <Text size="sm">{strings.active(left)}</Text>
+      <WithPassword submit={strings.end} change={end} onSubmit={(password) => end.mutate(password)} />
     </Stack>
   );
 }
@@ -137,7 +137,7 @@ function WithPassword({
     >
       <Stack gap="sm" maw={360}>
         <PasswordInput
-          label={words.password}
+          label={strings.password}
           autoComplete="current-password"
           required
           value={password}

@@ -16,11 +16,11 @@ import { useState } from "react";
 import { DEFAULT_TAG, saveSetting, settingsQuery, type Setting } from "../../api/settings";
 import { ErrorAlert } from "../../components/ErrorAlert";
 import { Loaded } from "../../components/Loaded";
-import { accessPolicyText as words } from "../../text/accessPolicy";
+import { accessPolicyText as strings } from "../../text/accessPolicy";
 
 const NAME = "access_policy";
 
-type List = keyof typeof words.lists;
+type List = keyof typeof strings.lists;
 type Policy = Record<List, readonly string[]> & { readonly instance_credentials: boolean };
 
 /** The policy of a new installation, which the form proposes where none is set. */
@@ -32,17 +32,17 @@ const PROPOSED: Policy = {
   instance_credentials: false,
 };
 
-const LISTS = Object.keys(words.lists) as List[];
+const LISTS = Object.keys(strings.lists) as List[];
 
 /** The allow-lists that limit what Editors can use. */
 export function AccessPolicy() {
   const query = useQuery(settingsQuery);
   return (
-    <Paper withBorder p="md" component="section" aria-label={words.title}>
+    <Paper withBorder p="md" component="section" aria-label={strings.title}>
       <Stack gap="sm">
-        <Title order={2}>{words.title}</Title>
+        <Title order={2}>{strings.title}</Title>
         <Text size="sm" c="dimmed">
-          {words.hint}
+          {strings.hint}
         </Text>
         <Loaded query={query}>
           {(all) => {
@@ -66,7 +66,7 @@ function PolicyForm({ setting }: { setting: Setting | undefined }) {
     },
     onSuccess: async () => {
       await client.invalidateQueries({ queryKey: settingsQuery.queryKey });
-      notifications.show({ message: words.saved, color: "teal" });
+      notifications.show({ message: strings.saved, color: "teal" });
     },
   });
   return (
@@ -78,16 +78,16 @@ function PolicyForm({ setting }: { setting: Setting | undefined }) {
     >
       <Stack gap="sm">
         {!setting && (
-          <Alert color="yellow" title={words.unset}>
-            {words.unsetHint}
+          <Alert color="yellow" title={strings.unset}>
+            {strings.unsetHint}
           </Alert>
         )}
         <SimpleGrid cols={{ base: 1, sm: 2 }}>
           {LISTS.map((list) => (
             <Textarea
               key={list}
-              label={words.lists[list].label}
-              description={words.lists[list].hint}
+              label={strings.lists[list].label}
+              description={strings.lists[list].hint}
               inputWrapperOrder={["label", "input", "description", "error"]}
               rows={3}
               spellCheck={false}
@@ -97,13 +97,13 @@ function PolicyForm({ setting }: { setting: Setting | undefined }) {
           ))}
         </SimpleGrid>
         <Checkbox
-          label={words.instanceCredentials}
+          label={strings.instanceCredentials}
           checked={policy.instance_credentials}
           onChange={(event) => setPolicy({ ...policy, instance_credentials: event.currentTarget.checked })}
         />
         <Group>
           <Button type="submit" loading={save.isPending}>
-            {words.save}
+            {strings.save}
           </Button>
         </Group>
         {save.error && <ErrorAlert error={save.error} />}

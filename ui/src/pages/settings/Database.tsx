@@ -7,7 +7,7 @@ import { ErrorAlert } from "../../components/ErrorAlert";
 import { settingsText } from "../../text/settings";
 import { ChangeNotice, DatabaseDialog } from "./DatabaseDialog";
 
-const words = settingsText.database;
+const strings = settingsText.database;
 
 /** The metadata store in use, and a saved change that waits for a restart. */
 export function Database({ current }: { current: { type: string; conn: string } }) {
@@ -23,22 +23,22 @@ export function Database({ current }: { current: { type: string; conn: string } 
     <>
       <Facts
         facts={[
-          [words.type, current.type],
-          [words.conn, current.conn || words.none],
+          [strings.type, current.type],
+          [strings.conn, current.conn || strings.none],
         ]}
       />
       <Text size="sm" c="dimmed">
-        {words.hint}
+        {strings.hint}
       </Text>
-      {pending && <ChangeNotice title={words.pending(pending.type, pending.conn)} change={pending} />}
+      {pending && <ChangeNotice title={strings.pending(pending.type, pending.conn)} change={pending} />}
       {cancel.error && <ErrorAlert error={cancel.error} />}
       <Group gap="xs">
         <Button variant="default" onClick={() => setEditing(true)}>
-          {words.change}
+          {strings.change}
         </Button>
         {pending && (
           <Button variant="subtle" loading={cancel.isPending} onClick={() => cancel.mutate()}>
-            {words.cancel}
+            {strings.cancel}
           </Button>
         )}
       </Group>

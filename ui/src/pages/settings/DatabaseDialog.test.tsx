@@ -22,7 +22,7 @@ const COPY: DatabaseChange = {
   warnings: ["Remove the flag."],
 };
 
-test("only settings that have passed the test are saved, and their effect is shown first", async () => {
+test("only tested settings can be saved, and their effect is shown first", async () => {
   const onClose = vi.fn();
   render(
     <MantineProvider env="test">

@@ -9,8 +9,8 @@ import { ServerMessage } from "../../components/ServerMessage";
 import { text } from "../../text/en";
 import { settingsText } from "../../text/settings";
 
-const words = settingsText.database;
-const TYPES = Object.entries(words.types).map(([value, label]) => ({ value, label }));
+const strings = settingsText.database;
+const TYPES = Object.entries(strings.types).map(([value, label]) => ({ value, label }));
 
 /** Other names that the node accepts for a type. */
 const ALIASES: Readonly<Record<string, string>> = { postgresql: "postgres", mariadb: "mysql" };
@@ -45,7 +45,7 @@ export function DatabaseDialog({
     mutationFn: () => saveDatabase(draft),
     onSuccess: async () => {
       await client.invalidateQueries({ queryKey: pendingDatabaseQuery.queryKey });
-      notifications.show({ message: words.saved, color: "teal" });
+      notifications.show({ message: strings.saved, color: "teal" });
       onClose();
     },
   });
@@ -57,16 +57,16 @@ export function DatabaseDialog({
   const error = save.error ?? test.error;
   return (
     <FormDialog
-      title={words.change}
+      title={strings.change}
       size="lg"
-      submit={test.data ? text.action.save : words.test}
+      submit={test.data ? text.action.save : strings.test}
       pending={test.isPending || save.isPending}
       onSubmit={() => (test.data ? save.mutate() : test.mutate())}
       onClose={onClose}
     >
-      <Text size="sm">{words.intro}</Text>
+      <Text size="sm">{strings.intro}</Text>
       <NativeSelect
-        label={words.type}
+        label={strings.type}
         data={TYPES}
         data-autofocus
         value={draft.type}
@@ -74,16 +74,16 @@ export function DatabaseDialog({
       />
       {draft.type !== "raft" && (
         <TextInput
-          label={words.conn}
-          description={draft.type === "sqlite" ? words.pathHint : words.passwordHint}
-          placeholder={words.examples[draft.type]}
+          label={strings.conn}
+          description={draft.type === "sqlite" ? strings.pathHint : strings.passwordHint}
+          placeholder={strings.examples[draft.type]}
           autoComplete="off"
           spellCheck={false}
           value={draft.conn}
           onChange={(event) => edit({ ...draft, conn: event.currentTarget.value })}
         />
       )}
-      {test.data && <ChangeNotice title={words.tested} change={test.data} />}
+      {test.data && <ChangeNotice title={strings.tested} change={test.data} />}
       {error && <ErrorAlert error={error} />}
     </FormDialog>
   );

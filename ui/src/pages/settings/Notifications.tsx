@@ -9,18 +9,18 @@ import { Loaded } from "../../components/Loaded";
 import { alertsText } from "../../text/alerts";
 import { draftOf, shownOf, type Draft } from "./notification";
 
-const words = alertsText.settings;
+const strings = alertsText.settings;
 const NAME = "notification_settings";
 
 /** The notification channel settings. */
 export function Notifications() {
   const query = useQuery(settingsQuery);
   return (
-    <Paper withBorder p="md" component="section" aria-label={words.title}>
+    <Paper withBorder p="md" component="section" aria-label={strings.title}>
       <Stack gap="sm">
-        <Title order={2}>{words.title}</Title>
+        <Title order={2}>{strings.title}</Title>
         <Text size="sm" c="dimmed">
-          {words.hint}
+          {strings.hint}
         </Text>
         <Loaded query={query}>
           {(all) => {
@@ -42,12 +42,12 @@ function Form({ setting }: { setting: Setting | undefined }) {
     mutationFn: () => saveSetting(NAME, setting?.etag ?? DEFAULT_TAG, draftOf(before, typed)),
     onSuccess: async () => {
       await client.invalidateQueries({ queryKey: settingsQuery.queryKey });
-      notifications.show({ message: words.saved, color: "teal" });
+      notifications.show({ message: strings.saved, color: "teal" });
     },
   });
   const test = useMutation({ mutationFn: testNotifications });
-  const names = Object.keys(words.fields) as (keyof typeof words.fields)[];
-  const hints: Partial<Record<string, string>> = words.hints;
+  const names = Object.keys(strings.fields) as (keyof typeof strings.fields)[];
+  const hints: Partial<Record<string, string>> = strings.hints;
   return (
     <form
       onSubmit={(event) => {
@@ -63,10 +63,10 @@ function Form({ setting }: { setting: Setting | undefined }) {
             return (
               <TextInput
                 key={name}
-                label={words.fields[name]}
+                label={strings.fields[name]}
                 description={hints[name]}
                 inputWrapperOrder={["label", "input", "description", "error"]}
-                placeholder={secret ? words.secretSet : undefined}
+                placeholder={secret ? strings.secretSet : undefined}
                 autoComplete="off"
                 value={shownOf(typed[name] ?? (secret ? "" : kept))}
                 onChange={(event) => {
@@ -78,7 +78,7 @@ function Form({ setting }: { setting: Setting | undefined }) {
           })}
         </SimpleGrid>
         <Checkbox
-          label={words.ssl}
+          label={strings.ssl}
           checked={Boolean(typed["smtp_ssl"] ?? before["smtp_ssl"])}
           onChange={(event) => {
             const checked = event.currentTarget.checked;
@@ -87,10 +87,10 @@ function Form({ setting }: { setting: Setting | undefined }) {
         />
         <Group>
           <Button type="submit" loading={save.isPending}>
-            {words.save}
+            {strings.save}
           </Button>
           <Button variant="default" loading={test.isPending} onClick={() => test.mutate()}>
-            {words.test}
+            {strings.test}
           </Button>
         </Group>
         {save.error && <ErrorAlert error={save.error} />}
@@ -103,10 +103,10 @@ function Form({ setting }: { setting: Setting | undefined }) {
 
 function Results({ results }: { results: readonly TestResult[] }) {
   return (
-    <Stack gap={4} role="status" aria-label={words.results}>
+    <Stack gap={4} role="status" aria-label={strings.results}>
       {results.map(({ channel, configured, ok, error, took_ms }) => (
         <Text key={channel} size="sm" c={ok ? "teal" : configured ? "red" : "dimmed"}>
-          {`${alertsText.channels[channel]}: ${ok ? words.sent(took_ms) : (error ?? "")}`}
+          {`${alertsText.channels[channel]}: ${ok ? strings.sent(took_ms) : (error ?? "")}`}
         </Text>
       ))}
     </Stack>

@@ -8,7 +8,7 @@ import { settingsText } from "../../text/settings";
 export function RemoveSetting({ setting, onClose }: { setting: Setting; onClose: () => void }) {
   const client = useQueryClient();
   const { name, etag } = setting;
-  const words = settingsText.remove;
+  const strings = settingsText.remove;
   const again = () => client.invalidateQueries({ queryKey: settingsQuery.queryKey });
   const remove = useMutation({
     mutationFn: () => removeSetting(name, etag),
@@ -22,14 +22,14 @@ export function RemoveSetting({ setting, onClose }: { setting: Setting; onClose:
   return (
     <Confirm
       danger
-      title={words.title(name)}
-      submit={words.submit}
+      title={strings.title(name)}
+      submit={strings.submit}
       pending={remove.isPending}
       error={remove.error}
       onConfirm={() => remove.mutate()}
       onClose={onClose}
     >
-      {words.hint}
+      {strings.hint}
     </Confirm>
   );
 }

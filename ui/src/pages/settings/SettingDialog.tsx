@@ -21,8 +21,8 @@ import { FormDialog } from "../../components/FormDialog";
 import { text } from "../../text/en";
 import { settingsText } from "../../text/settings";
 
-const words = settingsText.form;
-const FIELDS = [[words.what, (setting: Setting) => brief(setting.value)]] as const;
+const strings = settingsText.form;
+const FIELDS = [[strings.what, (setting: Setting) => brief(setting.value)]] as const;
 
 type Kind = "text" | "json";
 
@@ -54,13 +54,13 @@ export function SettingDialog({ setting, onClose }: { setting: Setting | undefin
     },
   });
   const faultOf = (): string | undefined => {
-    if (name.trim() === "") return words.nameMissing;
-    if (secret && value === "") return words.secretMissing;
+    if (name.trim() === "") return strings.nameMissing;
+    if (secret && value === "") return strings.secretMissing;
     try {
       draftOf(kind, value);
       return undefined;
     } catch (error) {
-      return words.badJson(error instanceof Error ? error.message : String(error));
+      return strings.badJson(error instanceof Error ? error.message : String(error));
     }
   };
   const submit = (etag: string) => {
@@ -75,7 +75,7 @@ export function SettingDialog({ setting, onClose }: { setting: Setting | undefin
     setTheirs(undefined);
     save.reset();
   };
-  const title = began ? (secret ? words.replaceTitle(name) : words.editTitle(name)) : words.addTitle;
+  const title = began ? (secret ? strings.replaceTitle(name) : strings.editTitle(name)) : strings.addTitle;
   return (
     <FormDialog
       title={title}
@@ -87,8 +87,8 @@ export function SettingDialog({ setting, onClose }: { setting: Setting | undefin
     >
       {!began && (
         <TextInput
-          label={words.name}
-          description={words.nameHint}
+          label={strings.name}
+          description={strings.nameHint}
           maxLength={100}
           autoComplete="off"
           data-autofocus
@@ -98,8 +98,8 @@ export function SettingDialog({ setting, onClose }: { setting: Setting | undefin
       )}
       {secret ? (
         <PasswordInput
-          label={words.secret}
-          description={words.secretHint}
+          label={strings.secret}
+          description={strings.secretHint}
           autoComplete="off"
           data-autofocus
           value={value}
@@ -144,22 +144,22 @@ function Value({
     <Stack gap="sm">
       <Stack gap={4}>
         <Text size="sm" fw={500} aria-hidden>
-          {words.kind}
+          {strings.kind}
         </Text>
         <SegmentedControl
-          aria-label={words.kind}
+          aria-label={strings.kind}
           style={{ alignSelf: "start" }}
           value={kind}
           onChange={(to) => onChange(to, value)}
           data={[
-            { value: "text", label: words.kinds.text },
-            { value: "json", label: words.kinds.json },
+            { value: "text", label: strings.kinds.text },
+            { value: "json", label: strings.kinds.json },
           ]}
         />
       </Stack>
       <Textarea
-        label={words.value}
-        description={kind === "json" ? words.jsonHint : undefined}
+        label={strings.value}
+        description={kind === "json" ? strings.jsonHint : undefined}
         autosize
         minRows={kind === "json" ? 3 : 1}
         maxRows={16}

@@ -14,7 +14,7 @@ import { RemoveSetting } from "./RemoveSetting";
 import { SettingDialog } from "./SettingDialog";
 import type { SettingsSearch } from "./search";
 
-const words = settingsText.list;
+const strings = settingsText.list;
 const route = getRouteApi("/inside/settings");
 
 /** Settings that differ from their defaults. */
@@ -26,20 +26,20 @@ export function SettingsList() {
   const close = () => go({});
   const named = query.data?.find((setting) => setting.name === name);
   return (
-    <Paper withBorder p="md" component="section" aria-label={words.title}>
+    <Paper withBorder p="md" component="section" aria-label={strings.title}>
       <Stack gap="sm">
         <Group justify="space-between">
-          <Title order={2}>{words.title}</Title>
+          <Title order={2}>{strings.title}</Title>
           <Button leftSection={<IconPlus size={16} aria-hidden />} onClick={() => go({ open: "add" })}>
-            {words.add}
+            {strings.add}
           </Button>
         </Group>
         <Text size="sm" c="dimmed">
-          {words.hint}
+          {strings.hint}
         </Text>
         <TextInput
-          aria-label={words.search}
-          placeholder={words.search}
+          aria-label={strings.search}
+          placeholder={strings.search}
           leftSection={<IconSearch size={16} aria-hidden />}
           maw={360}
           value={search ?? ""}
@@ -63,7 +63,7 @@ export function SettingsList() {
 
 function Rows({ all, search, onOpen }: { all: readonly Setting[]; search: string; onOpen: Open }) {
   const navigate = route.useNavigate();
-  if (all.length === 0) return <Empty title={text.state.none(words.setting)}>{words.emptyHint}</Empty>;
+  if (all.length === 0) return <Empty title={text.state.none(strings.setting)}>{strings.emptyHint}</Empty>;
   const matching = all.filter(({ name }) => name.toLowerCase().includes(search.toLowerCase()));
   if (matching.length === 0)
     return (
@@ -79,7 +79,7 @@ function Rows({ all, search, onOpen }: { all: readonly Setting[]; search: string
   const columns: Column<Setting>[] = [
     {
       key: "name",
-      label: words.columns.name,
+      label: strings.columns.name,
       cell: (setting) => (
         <Text size="sm" fw={600}>
           {setting.name}
@@ -88,19 +88,19 @@ function Rows({ all, search, onOpen }: { all: readonly Setting[]; search: string
     },
     {
       key: "value",
-      label: words.columns.value,
+      label: strings.columns.value,
       plain: true,
       cell: (setting) => <Value setting={setting} />,
     },
     {
       key: "changed",
-      label: words.columns.changed,
+      label: strings.columns.changed,
       width: 120,
       cell: (setting) => <Ago ms={setting.changed_at} />,
     },
     {
       key: "actions",
-      label: words.columns.actions,
+      label: strings.columns.actions,
       quiet: true,
       end: true,
       width: 210,
@@ -108,20 +108,20 @@ function Rows({ all, search, onOpen }: { all: readonly Setting[]; search: string
     },
   ];
   return (
-    <StackTable label={words.title} rows={matching} columns={columns} rowKey={(setting) => setting.name} />
+    <StackTable label={strings.title} rows={matching} columns={columns} rowKey={(setting) => setting.name} />
   );
 }
 
 type Open = (what: "change" | "remove", name: string) => void;
 
 function Actions({ setting, onOpen }: { setting: Setting; onOpen: Open }) {
-  const word = isSecret(setting.value) ? words.replace : words.change;
+  const word = isSecret(setting.value) ? strings.replace : strings.change;
   return (
     <Group gap="xs" justify="flex-end">
       <Button
         size="xs"
         variant="default"
-        aria-label={words.edit(word, setting.name)}
+        aria-label={strings.edit(word, setting.name)}
         onClick={() => onOpen("change", setting.name)}
       >
         {word}
@@ -129,7 +129,7 @@ function Actions({ setting, onOpen }: { setting: Setting; onOpen: Open }) {
       <Button
         size="xs"
         variant="subtle"
-        aria-label={words.edit(settingsText.remove.submit, setting.name)}
+        aria-label={strings.edit(settingsText.remove.submit, setting.name)}
         onClick={() => onOpen("remove", setting.name)}
       >
         {settingsText.remove.submit}
@@ -144,7 +144,7 @@ function Value({ setting }: { setting: Setting }) {
   return (
     <Group gap={6}>
       <IconLock size={16} aria-hidden />
-      <Text size="sm">{words.secretSet}</Text>
+      <Text size="sm">{strings.secretSet}</Text>
     </Group>
   );
 }

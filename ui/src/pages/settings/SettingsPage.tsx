@@ -42,17 +42,17 @@ function Box({ title, children }: { title: string; children: ReactNode }) {
 
 function Node() {
   const query = useQuery(nodeQuery);
-  const words = settingsText.node;
+  const strings = settingsText.node;
   return (
-    <Box title={words.title}>
+    <Box title={strings.title}>
       <Loaded query={query}>
         {(node) => (
           <Facts
             facts={[
-              [words.name, node.name],
-              [words.version, node.version],
-              [words.mode, words.modes[node.mode] ?? node.mode],
-              [words.runs, node.runs_workflows ? words.yes : words.no],
+              [strings.name, node.name],
+              [strings.version, node.version],
+              [strings.mode, strings.modes[node.mode] ?? node.mode],
+              [strings.runs, node.runs_workflows ? strings.yes : strings.no],
             ]}
           />
         )}
@@ -63,9 +63,9 @@ function Node() {
 
 function Store() {
   const query = useQuery(databaseQuery);
-  const words = settingsText.database;
+  const strings = settingsText.database;
   return (
-    <Box title={words.title}>
+    <Box title={strings.title}>
       <Loaded query={query}>{(current) => <Database current={current} />}</Loaded>
     </Box>
   );

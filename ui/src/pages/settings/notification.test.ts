@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { draftOf } from "./notification";
 
-test("a secret stays, an emptied field goes, and what was typed counts", () => {
+test("keeps secrets, removes cleared fields and applies edits", () => {
   const before = { smtp_host: "mail", smtp_user: "ann", slack_webhook: { $secret: "set" }, smtp_ssl: true };
   const draft = draftOf(before, { smtp_user: "", smtp_port: "25", smtp_ssl: false });
   expect(JSON.parse(draft)).toEqual({

@@ -27,7 +27,7 @@ const route = getRouteApi("/inside/people");
 /** The user management page. */
 export function UsersPage() {
   const navigate = route.useNavigate();
-  const may = useCan();
+  const can = useCan();
   const add = (
     <Button
       leftSection={<IconPlus size={16} aria-hidden />}
@@ -37,7 +37,7 @@ export function UsersPage() {
     </Button>
   );
   return (
-    <Page title={usersText.title} actions={may("createUser") && add}>
+    <Page title={usersText.title} actions={can("createUser") && add}>
       <RequirePermission operation="listUsers" role="Administrator">
         <People />
       </RequirePermission>

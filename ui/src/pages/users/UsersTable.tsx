@@ -11,20 +11,20 @@ type Open = (dialog: Dialog, who: string) => void;
 
 /** One page of users. */
 export function UsersTable({ people, onOpen }: { people: readonly User[]; onOpen: Open }) {
-  const { columns: words } = usersText;
+  const { columns: strings } = usersText;
   const columns: Column<User>[] = [
-    { key: "who", label: words.who, cell: (person) => <Name person={person} /> },
-    { key: "role", label: words.role, plain: true, width: 150, cell: (person) => person.role },
-    { key: "email", label: words.email, plain: true, cell: (person) => person.email },
+    { key: "who", label: strings.who, cell: (person) => <Name person={person} /> },
+    { key: "role", label: strings.role, plain: true, width: 150, cell: (person) => person.role },
+    { key: "email", label: strings.email, plain: true, cell: (person) => person.email },
     {
       key: "changed",
-      label: words.changed,
+      label: strings.changed,
       width: 120,
       cell: (person) => <Ago ms={person.changed_at} />,
     },
     {
       key: "actions",
-      label: words.actions,
+      label: strings.actions,
       quiet: true,
       end: true,
       width: 60,

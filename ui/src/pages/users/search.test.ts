@@ -4,7 +4,7 @@ import { usersSearch } from "./search";
 /** Every key is listed, because the router keeps the raw value of omitted keys. */
 const nothing = { page: undefined, search: undefined, open: undefined, who: undefined };
 
-test("the address of the people page is read, and nonsense in it is left out", () => {
+test("parses the URL state and ignores invalid values", () => {
   expect(usersSearch({ page: 2, search: "ann", open: "change", who: "bob" })).toEqual({
     page: 2,
     search: "ann",

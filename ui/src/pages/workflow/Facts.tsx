@@ -11,8 +11,8 @@ import classes from "./live.module.css";
 const text = workflowText.facts;
 
 /** The saved version, live version and owner, laid out compactly. */
-export function Facts({ held }: { held: LoadedWorkflow }) {
-  const { view } = held;
+export function Facts({ loaded }: { loaded: LoadedWorkflow }) {
+  const { view } = loaded;
   const metrics = useLive((live) => live.metricsByWorkflow[view.id]);
   const status = metrics?.status ?? view.status;
   const { data: versions } = useQuery(versionsQuery(view.id));

@@ -42,20 +42,20 @@ function useRunning({ view, document }: LoadedWorkflow) {
 
 /** The live view: graph with metrics, live taps and history. */
 export function LiveView({
-  held,
+  loaded,
   search,
   children,
 }: {
-  held: LoadedWorkflow;
+  loaded: LoadedWorkflow;
   search: WorkflowSearch;
   /** The source endpoints. */
   children: ReactNode;
 }) {
-  const { id, version } = held.view;
+  const { id, version } = loaded.view;
   const { open, change } = useWorkflowNavigation(id);
-  const { runs, graph } = useRunning(held);
+  const { runs, graph } = useRunning(loaded);
   // Notes come from the saved version, whichever version is live.
-  const notes = held.document["notes"];
+  const notes = loaded.document["notes"];
   const store = useValuesStore();
   const [path, setPath] = useState<Path>();
   const isLost = useLive((live) => live.lostAtMs !== undefined);
@@ -67,7 +67,7 @@ export function LiveView({
   }, [search.edge, search.node]);
   return (
     <Stack gap="lg">
-      <Feed store={store} graph={graph} workflow={held.view} />
+      <Feed store={store} graph={graph} workflow={loaded.view} />
       <section aria-label={text.title}>
         <Group justify="space-between" mb="xs" gap="xs">
           <Title order={2}>{text.title}</Title>
@@ -115,7 +115,7 @@ export function LiveView({
         </div>
       </section>
       {children}
-      <Sinks workflow={held.view} />
+      <Sinks workflow={loaded.view} />
       <HistoryPanel whose={{ workflow: id }} isBelow={search.at === undefined} />
     </Stack>
   );

@@ -5,7 +5,7 @@ import { Problems } from "../../forms/Problems";
 import { workflowText } from "../../text/workflows";
 
 /** Validation results for the saved version. */
-export function SavedVersionProblems({ held: { view, etag } }: { held: LoadedWorkflow }) {
+export function SavedVersionProblems({ loaded: { view, etag } }: { loaded: LoadedWorkflow }) {
   const { data } = useQuery(findingsQuery(view.id, etag));
   return data ? (
     <Problems title={workflowText.text.known} problems={data.problems} onGo={focusField} />

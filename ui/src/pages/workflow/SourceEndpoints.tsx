@@ -102,8 +102,8 @@ export function SendTestMessage({
   const origin = address && originOf(address, window.location);
   const apart = address && listenerAddress(address, window.location);
   const isGrpc = entry.type === "grpc";
-  const may = useCan();
-  const isDenied = address !== undefined && needsNode(entry, address) && !may("publishToSource");
+  const can = useCan();
+  const isDenied = address !== undefined && needsNode(entry, address) && !can("publishToSource");
   const shell = isGrpc
     ? apart && { label: text.grpcurl, value: grpcurlLine(entry, apart, body) }
     : origin && { label: text.curl, value: curlLine(entry, origin, body) };

@@ -7,18 +7,18 @@ import { workflowText } from "../../text/workflows";
 const text = workflowText.text;
 
 /** The published document as JSON, with a link to edit it in the editor. */
-export function TextEdit({ held }: { held: LoadedWorkflow }) {
+export function TextEdit({ loaded }: { loaded: LoadedWorkflow }) {
   return (
     <>
       <Group justify="flex-end">
-        <LinkAnchor to="/workflows/$id/edit" params={{ id: held.view.id }} search={{ view: "text" }}>
+        <LinkAnchor to="/workflows/$id/edit" params={{ id: loaded.view.id }} search={{ view: "text" }}>
           {text.edit}
         </LinkAnchor>
       </Group>
       <JsonText
         label={text.label}
         description={text.hint}
-        value={held.text}
+        value={loaded.text}
         readOnly
         title=""
         problems={[]}

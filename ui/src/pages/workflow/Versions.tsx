@@ -23,15 +23,15 @@ const text = workflowText.versions;
 
 /** The version history, with diffs and rollback. */
 export function Versions({
-  held,
+  loaded,
   runs,
   search,
 }: {
-  held: LoadedWorkflow;
+  loaded: LoadedWorkflow;
   runs: number | null | undefined;
   search: WorkflowSearch;
 }) {
-  const { id, version: saved } = held.view;
+  const { id, version: saved } = loaded.view;
   const query = useQuery(versionsQuery(id));
   const navigate = useNavigate();
   // The state that the user reviewed. A rollback must not silently override a newer version.
@@ -54,7 +54,7 @@ export function Versions({
           saved: version.version === saved,
           runs: version.version === runs,
           onCompare: () => compare(version.version, saved),
-          onRollBack: () => setAsked({ version: version.version, etag: held.etag, saved }),
+          onRollBack: () => setAsked({ version: version.version, etag: loaded.etag, saved }),
         });
         return (
           <Stack gap="lg">
@@ -104,7 +104,7 @@ export function Versions({
             </Stack>
             <Compare id={id} versions={versions} from={from} to={to} onChange={compare} />
             {asked && (
-              <RollBack id={id} active={held.view.active} {...asked} onClose={() => setAsked(undefined)} />
+              <RollBack id={id} active={loaded.view.active} {...asked} onClose={() => setAsked(undefined)} />
             )}
           </Stack>
         );

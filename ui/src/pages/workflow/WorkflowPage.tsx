@@ -41,15 +41,15 @@ export function WorkflowPage() {
       also={name === id ? "" : name}
       actions={query.data && <Actions workflow={query.data.view} />}
     >
-      <Loaded query={query}>{(held) => <Whole key={id} held={held} search={search} />}</Loaded>
+      <Loaded query={query}>{(loaded) => <Whole key={id} loaded={loaded} search={search} />}</Loaded>
     </Page>
   );
 }
 
-function Whole({ held, search }: { held: LoadedWorkflow; search: WorkflowSearch }) {
-  const { id, status } = held.view;
+function Whole({ loaded, search }: { loaded: LoadedWorkflow; search: WorkflowSearch }) {
+  const { id, status } = loaded.view;
   const navigate = useNavigate();
-  const graph = useMemo(() => graphOf(held.document), [held.document]);
+  const graph = useMemo(() => graphOf(loaded.document), [loaded.document]);
   const runs = useLive((live) => live.metricsByWorkflow[id]?.status.version);
   const { tab = "live" } = search;
   const show = (next: Tab) =>
@@ -61,10 +61,10 @@ function Whole({ held, search }: { held: LoadedWorkflow; search: WorkflowSearch 
     });
   return (
     <>
-      <Labels kind="workflows" id={id} document={held.document} />
-      <Headline workflow={held.view} graph={graph} />
-      <Facts held={held} />
-      <SnapshotStatus workflow={held.view} graph={graph} />
+      <Labels kind="workflows" id={id} document={loaded.document} />
+      <Headline workflow={loaded.view} graph={graph} />
+      <Facts loaded={loaded} />
+      <SnapshotStatus workflow={loaded.view} graph={graph} />
       <Tabs
         value={tab}
         onChange={(next) => {
@@ -81,24 +81,24 @@ function Whole({ held, search }: { held: LoadedWorkflow; search: WorkflowSearch 
           ))}
         </Tabs.List>
         <Tabs.Panel value="live">
-          <LiveView held={held} search={search}>
-            <SourceEndpoints workflow={held.view} document={held.document} />
-            <SavedVersionProblems held={held} />
+          <LiveView loaded={loaded} search={search}>
+            <SourceEndpoints workflow={loaded.view} document={loaded.document} />
+            <SavedVersionProblems loaded={loaded} />
           </LiveView>
         </Tabs.Panel>
         <Tabs.Panel value="messages">
           <Suspense fallback={<Loading />}>
-            <Messages held={held} search={search} />
+            <Messages loaded={loaded} search={search} />
           </Suspense>
         </Tabs.Panel>
         <Tabs.Panel value="versions">
           <Suspense fallback={<Loading />}>
-            <Versions held={held} runs={runs ?? status?.version} search={search} />
+            <Versions loaded={loaded} runs={runs ?? status?.version} search={search} />
           </Suspense>
         </Tabs.Panel>
         <Tabs.Panel value="text">
           <Suspense fallback={<Loading />}>
-            <TextEdit held={held} />
+            <TextEdit loaded={loaded} />
           </Suspense>
         </Tabs.Panel>
       </Tabs>

@@ -8,13 +8,13 @@ import { readWorkflowSearch } from "./search";
 
 const read = (text: string) => parseExact(text) as JsonObject;
 
-test("a version that is saved and does not run is said in words (D4)", () => {
+test("labels a version that is saved but not live (D4)", () => {
   expect(versionLabel(3, 2, true)).toBe("v2 live, v3 saved");
   expect(versionLabel(3, 3, true)).toBe("v3 live");
   expect(versionLabel(3, 3, false)).toBe("v3 saved, not live");
 });
 
-test("what the node adds is not edited, and numbers keep their digits (D13)", () => {
+test("omits server-generated fields and keeps exact numbers (D13)", () => {
   const one = parseWorkflow(
     '{"id": "w", "etag": "4", "active": true, "nodes": [{"big": 9007199254740993}]}',
     "4",
@@ -40,7 +40,7 @@ function answers(...all: [status: number, body: string, etag?: string][]) {
 const stale = '{"status": 412, "detail": "changed"}';
 const edit = { id: "w", text: '{"mine": 1}', etag: '"1"', message: "" };
 
-test("a save on top of another one is refused and nothing is overwritten (D2)", async () => {
+test("a conflicting save is rejected and overwrites nothing (D2)", async () => {
   const asked = answers([412, stale], [200, '{"id": "w", "theirs": 1}', '"2"']);
   const base = parseWorkflow('{"id": "w"}', '"1"').text;
   await expect(saveEdit({ ...edit, base })).rejects.toMatchObject({ status: 412 });
@@ -48,7 +48,7 @@ test("a save on top of another one is refused and nothing is overwritten (D2)", 
   expect(asked[0]?.etag).toBe('"1"');
 });
 
-test("a start in between is no conflict: the edit goes on top of it, under its revision (D3)", async () => {
+test("a concurrent start is not a conflict, and the edit uses its revision (D3)", async () => {
   const started = '{"id": "w", "active": true, "changed_by": "bob"}';
   const asked = answers([412, stale], [200, started, '"2"'], [200, '{"id": "w", "mine": 1}', '"3"']);
   const base = parseWorkflow('{"id": "w", "active": false, "changed_by": "ann"}', '"1"').text;
@@ -57,7 +57,7 @@ test("a start in between is no conflict: the edit goes on top of it, under its r
   expect(asked[2]?.body).toBe('{"mine": 1}');
 });
 
-test("an entry point is read from the source; a secret is not put into the curl line (D12)", () => {
+test("reads the endpoint from the source and keeps secrets out of the curl command (D12)", () => {
   const open = entryPoint(read('{"type": "webhook", "config": {"path": "orders"}}'));
   expect(open).toMatchObject({ path: "/api/webhooks/orders", guarded: false });
   const shut = entryPoint(
@@ -69,14 +69,14 @@ test("an entry point is read from the source; a secret is not put into the curl 
   expect(entryPoint(read('{"type": "generator", "config": {}}'))).toBeUndefined();
 });
 
-test("a gRPC source has a path though it names none, and its line carries the bytes of the message", () => {
+test("a gRPC source has a default path, and its command includes the message bytes", () => {
   const entry = entryPoint({ type: "grpc", config: { api_key: { $secret: "set" } } });
   expect(entry && grpcurlLine(entry, "h:50051", "é")).toBe(
     `grpcurl -plaintext -H "x-api-key: $SECRET" -d '{"path":"/grpc/default","payload":"w6k="}' 'h:50051' hermod.source.grpc.v1.SourceService/Publish`,
   );
 });
 
-test("senders are told the address that they have for themselves", () => {
+test("shows the dedicated ingress address", () => {
   const here = new URL("https://hermod.example:8443");
   const told = [{}, { port: 8090 }, { port: 8090, host: "[fd00::1]" }];
   expect(told.map((address) => originOf(address, here))).toEqual([
@@ -86,14 +86,14 @@ test("senders are told the address that they have for themselves", () => {
   ]);
 });
 
-test("the path of a source has one spelling, however it was pasted", () => {
+test("normalizes a pasted source path", () => {
   for (const path of ["orders/eu", "/orders/eu", "orders/eu/", "/api/webhooks/orders/eu"]) {
     const entry = entryPoint({ type: "webhook", config: { path } });
     expect([entry?.name, entry?.path]).toEqual(["orders/eu", "/api/webhooks/orders/eu"]);
   }
 });
 
-test("the counts of what would be lost come from the refusal", () => {
+test("parses the undelivered counts from the delete error", () => {
   expect(
     undeliveredCounts("workflow `a` holds 12 messages and 3 dead letters; `discard=true` gives them up"),
   ).toEqual({
@@ -103,6 +103,6 @@ test("the counts of what would be lost come from the refusal", () => {
   expect(undeliveredCounts("workflow `a` is still stopping")).toBeUndefined();
 });
 
-test("an address that makes no sense shows the overview", () => {
+test("an invalid URL state shows the overview", () => {
   expect(readWorkflowSearch({ tab: "nonsense", from: "x", to: "3" })).toEqual({ to: 3 });
 });

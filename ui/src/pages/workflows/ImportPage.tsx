@@ -22,7 +22,7 @@ export function ImportPage() {
   const value = draft?.value ?? "";
   const [replace, setReplace] = useState(false);
   const [broken, setBroken] = useState<string>();
-  const may = useCan()("importBundle");
+  const can = useCan()("importBundle");
   const client = useQueryClient();
   const navigate = useNavigate();
   const check = useMutation({ mutationFn: () => validateBundle(value) });
@@ -66,7 +66,7 @@ export function ImportPage() {
             inputProps={{ "aria-label": text.file }}
           >
             {(props) => (
-              <Button {...props} variant="default" disabled={!may}>
+              <Button {...props} variant="default" disabled={!can}>
                 {text.file}
               </Button>
             )}
@@ -76,7 +76,7 @@ export function ImportPage() {
           label={text.text}
           value={value}
           onChange={write}
-          readOnly={!may}
+          readOnly={!can}
           error={broken}
           title={good ? text.warnings : text.problems}
           problems={found}
@@ -88,7 +88,7 @@ export function ImportPage() {
         <Checkbox
           label={text.replace}
           checked={replace}
-          disabled={!may}
+          disabled={!can}
           onChange={(event) => setReplace(event.currentTarget.checked)}
         />
         <Group gap="xs">

@@ -20,13 +20,13 @@ export function StartStop({ workflow, size = "sm" }: { workflow: Workflow; size?
   // The backlog is shown only in the confirmation dialog.
   const metrics = useLive((live) => (asked ? live.metricsByWorkflow[workflow.id] : undefined));
   const { id, active } = workflow;
-  const words = active ? workflowText.stop : workflowText.start;
+  const strings = active ? workflowText.stop : workflowText.start;
   const label = active ? base.action.stop : base.action.start;
   const change = useMutation({
     mutationFn: () => (active ? stopWorkflow(id, drain) : startWorkflow(id)),
     onSuccess: async () => {
       setAsked(false);
-      notifications.show({ message: words.done(id) });
+      notifications.show({ message: strings.done(id) });
       await Promise.all([
         client.invalidateQueries({ queryKey: ["workflows"] }),
         client.invalidateQueries({ queryKey: ["workflow", id] }),
@@ -53,7 +53,7 @@ export function StartStop({ workflow, size = "sm" }: { workflow: Workflow; size?
       </ActionButton>
       {asked && (
         <Confirm
-          title={words.title(id)}
+          title={strings.title(id)}
           submit={label}
           pending={change.isPending}
           error={change.error}

@@ -24,7 +24,7 @@ export const GALLERY = [...TEMPLATES, ...WIZARD_TEMPLATES, ...BRANCHES];
 /** The template gallery, including the option to start from scratch. */
 export function Templates({ onChoose }: { onChoose: (template: Template | WizardTemplate) => void }) {
   const navigate = useNavigate();
-  const may = useCan()("importBundle");
+  const can = useCan()("importBundle");
   const card = (key: string, title: string, hint: string, onClick: () => void) => (
     <Card
       key={key}
@@ -33,14 +33,14 @@ export function Templates({ onChoose }: { onChoose: (template: Template | Wizard
       className="choice"
       withBorder
       p="sm"
-      disabled={!may}
+      disabled={!can}
       onClick={onClick}
     >
       <Text fw={600}>{title}</Text>
       <Text size="sm" c="dimmed">
         {hint}
       </Text>
-      {!may && (
+      {!can && (
         <Text size="xs" c="dimmed">
           {base.state.needs("Editor")}
         </Text>

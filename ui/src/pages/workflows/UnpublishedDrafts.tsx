@@ -10,8 +10,8 @@ const text = workflowText.begun;
 
 /** The current user's never-published drafts, which others cannot see. */
 export function UnpublishedDrafts() {
-  const may = useCan()("listDrafts");
-  const { data: drafts = [] } = useQuery({ ...draftsQuery, enabled: may });
+  const can = useCan()("listDrafts");
+  const { data: drafts = [] } = useQuery({ ...draftsQuery, enabled: can });
   const begun = drafts.filter((draft) => draft.base_version == null);
   if (begun.length === 0) return null;
   return (

@@ -1,9 +1,9 @@
 import { workflowText } from "../../text/workflows";
 import { bundle, type Named, type Template } from "./catalog";
 
-const words = workflowText.template;
+const strings = workflowText.template;
 
-const field = { label: words.webhookHttp.field, hint: words.webhookHttp.fieldHint, initial: () => "" };
+const field = { label: strings.webhookHttp.field, hint: strings.webhookHttp.fieldHint, initial: () => "" };
 
 /** A webhook-to-HTTP workflow with an extra file sink, whose role depends on the template. */
 function withFile(workflow: Named, url: string, use: string) {
@@ -17,7 +17,7 @@ function withFile(workflow: Named, url: string, use: string) {
 export const BRANCHES: readonly Template[] = [
   {
     key: "routing",
-    ...words.routing,
+    ...strings.routing,
     name: "routing",
     field,
     bundle: (named, url) => {
@@ -38,7 +38,7 @@ export const BRANCHES: readonly Template[] = [
   },
   {
     key: "fallback",
-    ...words.fallback,
+    ...strings.fallback,
     name: "with-fallback",
     field,
     bundle: (named, url) => {
@@ -53,7 +53,7 @@ export const BRANCHES: readonly Template[] = [
   },
   {
     key: "deadLetters",
-    ...words.deadLetters,
+    ...strings.deadLetters,
     name: "with-dead-letters",
     field,
     bundle: (named, url) => {

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { TEMPLATES } from "./catalog";
 import { WIZARD_TEMPLATES, wizardBundle, withDefaults } from "./wizard/templates";
 
-test("a template names what it makes after itself, and its graph holds together", () => {
+test("a template names its resources after the workflow and has a connected graph", () => {
   for (const template of TEMPLATES) {
     const made = template.bundle({ id: "mine", name: "Mine, and big" }, "value") as {
       workflow: {
@@ -22,7 +22,7 @@ test("a template names what it makes after itself, and its graph holds together"
   }
 });
 
-test("a copy begins with what people said, and changes of a database tell which table they are of", () => {
+test("a wizard template uses the user's input, and database changes include their table", () => {
   for (const template of WIZARD_TEMPLATES.filter(({ key }) => key.startsWith("database"))) {
     const [type = ""] = template.sink.kinds;
     const sink = withDefaults({ type }, template.sink, "mine");
@@ -38,7 +38,7 @@ test("a copy begins with what people said, and changes of a database tell which 
   }
 });
 
-test("what a template has filled in can be taken out", () => {
+test("prefilled settings can be removed", () => {
   const choice = { kinds: ["postgres"], given: () => ({ table: "orders" }) };
   expect(withDefaults({ type: "postgres" }, choice, "mine").config).toEqual({ table: "orders" });
   expect(withDefaults({ type: "postgres", config: {} }, choice, "mine").config).toEqual({});

@@ -1,6 +1,6 @@
 import { workflowText } from "../../text/workflows";
 
-const words = workflowText.template;
+const strings = workflowText.template;
 
 /** A ready-to-run workflow template. */
 export interface Template {
@@ -57,12 +57,12 @@ const SET_STATUS = { id: "set", type: "mapping", config: { fields: { status: "re
 export const TEMPLATES: readonly Template[] = [
   {
     key: "webhookFile",
-    title: words.webhookFile.title,
-    hint: words.webhookFile.hint,
+    title: strings.webhookFile.title,
+    hint: strings.webhookFile.hint,
     name: "webhook-to-file",
     field: {
-      label: words.webhookFile.field,
-      hint: words.webhookFile.fieldHint,
+      label: strings.webhookFile.field,
+      hint: strings.webhookFile.fieldHint,
       initial: (name) => `data/${name}.ndjson`,
     },
     bundle: (workflow, filename) =>
@@ -75,24 +75,24 @@ export const TEMPLATES: readonly Template[] = [
   },
   {
     key: "generatorStdout",
-    title: words.generatorStdout.title,
-    hint: words.generatorStdout.hint,
+    title: strings.generatorStdout.title,
+    hint: strings.generatorStdout.hint,
     name: "generator-to-stdout",
     bundle: (workflow) => bundle(workflow, { type: "generator", config: {} }, { type: "stdout", config: {} }),
   },
   {
     key: "generatorBrowser",
-    ...words.generatorBrowser,
+    ...strings.generatorBrowser,
     name: "generator-to-browser",
     bundle: (workflow) =>
       bundle(workflow, { type: "generator", config: {} }, { type: "sse", config: { stream: workflow.id } }),
   },
   {
     key: "webhookHttp",
-    title: words.webhookHttp.title,
-    hint: words.webhookHttp.hint,
+    title: strings.webhookHttp.title,
+    hint: strings.webhookHttp.hint,
     name: "webhook-to-http",
-    field: { label: words.webhookHttp.field, hint: words.webhookHttp.fieldHint, initial: () => "" },
+    field: { label: strings.webhookHttp.field, hint: strings.webhookHttp.fieldHint, initial: () => "" },
     bundle: (workflow, url) =>
       bundle(workflow, { type: "webhook", config: { path: workflow.id } }, { type: "http", config: { url } }),
   },

@@ -49,7 +49,7 @@ function form(type: string) {
 
 const use = (path: string) => userEvent.click(screen.getByRole("button", { name: new RegExp(`^${path} `) }));
 
-test("one click makes a condition with the sample's value; another one changes it, and keeps what was typed", async () => {
+test("a click builds a condition from the sample, and another updates it without losing input", async () => {
   const told = form("filter");
   await use("status");
   expect(told.config).toEqual({ conditions: [{ field: "status", operator: "=", value: "paid" }] });
@@ -62,7 +62,7 @@ test("one click makes a condition with the sample's value; another one changes i
   expect(told.config).toEqual({ conditions: [{ field: "status", operator: "=", value: "100" }] });
 });
 
-test("in a mapping a click names what is set, and in its value copies a field", async () => {
+test("in a mapping, a click sets the target name or copies a field as the value", async () => {
   const told = form("mapping");
   await use("amount");
   await userEvent.keyboard("7");
@@ -71,7 +71,7 @@ test("in a mapping a click names what is set, and in its value copies a field", 
   expect(told.config).toEqual({ fields: { amount: "source.customer.city" } });
 });
 
-test("in a program a field is put where the cursor is", async () => {
+test("in a program, a click inserts the field at the cursor", async () => {
   const told = form("mapping");
   await userEvent.type(screen.getByRole("combobox", { name: "vrl" }), ".city = upcase(");
   await use("customer.city");

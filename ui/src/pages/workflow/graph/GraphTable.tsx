@@ -13,7 +13,7 @@ import { useEdgeText, useNodeValue, ValuesProvider } from "./useValues";
 import type { Values } from "./values";
 
 const text = liveText.picture;
-const words = workflowText.graph;
+const strings = workflowText.graph;
 
 /** The graph and its metrics as a table, for screen readers and narrow screens. */
 export function GraphTable({
@@ -29,7 +29,7 @@ export function GraphTable({
   const nodes: Column<GraphNode>[] = [
     {
       key: "id",
-      label: words.id,
+      label: strings.id,
       cell: (node) => (
         <Anchor component="button" type="button" size="sm" onClick={() => onOpen({ node: node.id })}>
           {node.id}
@@ -39,7 +39,7 @@ export function GraphTable({
     { key: "state", label: text.state, cell: (node) => <Standing id={node.id} /> },
     {
       key: "what",
-      label: words.what,
+      label: strings.what,
       cell: (node) => appearanceLabel(appearanceOf(node, ends.get(node.id))),
     },
     { key: "figures", label: text.figures, cell: (node) => <NodeFigures id={node.id} /> },
@@ -47,7 +47,7 @@ export function GraphTable({
   const edges: Column<GraphEdge>[] = [
     {
       key: "edge",
-      label: words.edge,
+      label: strings.edge,
       cell: (edge) => (
         <Anchor
           component="button"
@@ -60,22 +60,22 @@ export function GraphTable({
         </Anchor>
       ),
     },
-    { key: "branch", label: words.branch, cell: (edge) => branchOf(edge) ?? "–" },
+    { key: "branch", label: strings.branch, cell: (edge) => branchOf(edge) ?? "–" },
     { key: "rate", label: text.rate, cell: (edge) => <EdgeFigures id={edge.id} /> },
   ];
   return (
     <ValuesProvider value={store}>
       <Stack gap="md">
-        <section aria-label={words.nodes}>
-          <Title order={3}>{words.nodes}</Title>
-          <StackTable label={words.nodes} rows={graph.nodes} columns={nodes} rowKey={(node) => node.id} />
+        <section aria-label={strings.nodes}>
+          <Title order={3}>{strings.nodes}</Title>
+          <StackTable label={strings.nodes} rows={graph.nodes} columns={nodes} rowKey={(node) => node.id} />
         </section>
-        <section aria-label={words.edges}>
-          <Title order={3}>{words.edges}</Title>
+        <section aria-label={strings.edges}>
+          <Title order={3}>{strings.edges}</Title>
           {graph.edges.length === 0 ? (
-            <Text c="dimmed">{words.noEdges}</Text>
+            <Text c="dimmed">{strings.noEdges}</Text>
           ) : (
-            <StackTable label={words.edges} rows={graph.edges} columns={edges} rowKey={(edge) => edge.id} />
+            <StackTable label={strings.edges} rows={graph.edges} columns={edges} rowKey={(edge) => edge.id} />
           )}
         </section>
       </Stack>

@@ -45,8 +45,8 @@ function shown(now: Status, before?: Status): Values {
 const standings = (values: Values) => [...values.nodes.values()].map((node) => node.health);
 const away = { blocked: "connection refused", blocked_since_ms: AT - 60_000 };
 
-describe("who is to blame, and who only waits (D10)", () => {
-  test("a sink that refuses is named; the others go on", () => {
+describe("failing and blocked steps (D10)", () => {
+  test("marks a failing sink while the others keep running", () => {
     const values = shown(
       status({ sinks: [sink("orders-file", { ...away, backlog: 12 }), sink("orders-http")] }),
     );
@@ -54,7 +54,7 @@ describe("who is to blame, and who only waits (D10)", () => {
     expect(values.edges.get("map-file")?.waiting).toBe(12);
   });
 
-  test("behind a source that gives nothing all are blocked, but for what is still on the way", () => {
+  test("steps after a failing source are blocked, unless messages are still in flight", () => {
     const source = { id: "hook", type: "webhook", ...away };
     const still = [sink("orders-file"), sink("orders-http", { backlog: 3 })];
     expect(standings(shown(status({ source, sinks: still })))).toEqual([
@@ -65,7 +65,7 @@ describe("who is to blame, and who only waits (D10)", () => {
     ]);
   });
 
-  test("a node on which everything fails is failed, and what is behind it is blocked", () => {
+  test("a step where every message fails is failed, and downstream steps are blocked", () => {
     const counts = (errors: number, passed: number) => ({
       nodes: [{ id: "map", processed: errors, errors }],
       edges: [
@@ -80,13 +80,13 @@ describe("who is to blame, and who only waits (D10)", () => {
     expect(values.edges.get("in-map")?.rate).toBe(7);
   });
 
-  test("of a workflow that has failed only the culprit has failed", () => {
+  test("in a failed workflow, only the cause is marked as failed", () => {
     const ended = status({ state: "failed", sinks: [sink("orders-file", away), sink("orders-http")] });
     expect(standings(shown(ended))).toEqual(["stopped", "stopped", "failed", "stopped"]);
   });
 });
 
-test("values that say the same stay the same, so that nothing is drawn anew", () => {
+test("unchanged values keep their identity, to avoid re-rendering", () => {
   const first = reuseValues(NO_VALUES, shown(status()));
   expect(reuseValues(first, shown(status({ at_ms: AT + 500 })))).toEqual(first);
   const next = reuseValues(

@@ -30,16 +30,16 @@ import { timeRangeOf, TimeRangeFields, type TimeRange } from "./TimeRangeFields"
 const nowhere = () => undefined;
 
 /** Retained messages, searchable by time and text, with their delivery status. */
-export function Messages({ held, search }: { held: LoadedWorkflow; search: WorkflowSearch }) {
+export function Messages({ loaded, search }: { loaded: LoadedWorkflow; search: WorkflowSearch }) {
   return (
     <RequirePermission operation="listMessages" role="Editor">
-      <Found held={held} search={search} />
+      <Found loaded={loaded} search={search} />
     </RequirePermission>
   );
 }
 
-function Found({ held, search }: { held: LoadedWorkflow; search: WorkflowSearch }) {
-  const { id } = held.view;
+function Found({ loaded, search }: { loaded: LoadedWorkflow; search: WorkflowSearch }) {
+  const { id } = loaded.view;
   const { contains } = search;
   const times = timeRangeOf(search);
   const { change } = useWorkflowNavigation(id);
@@ -59,7 +59,7 @@ function Found({ held, search }: { held: LoadedWorkflow; search: WorkflowSearch 
     ...(times.until === undefined ? {} : { until_ms: times.until }),
   };
   const query = useInfiniteQuery(messagesQuery(id, filter));
-  const status = useLive((live) => live.metricsByWorkflow[id]?.status) ?? held.view.status;
+  const status = useLive((live) => live.metricsByWorkflow[id]?.status) ?? loaded.view.status;
   const [opened, setOpened] = useState<RetainedMessage>();
   // The list may change during a resend.
   const [sending, setSending] = useState<{
@@ -103,7 +103,7 @@ function Found({ held, search }: { held: LoadedWorkflow; search: WorkflowSearch 
       {query.error && <ErrorAlert error={query.error} retry={() => void query.refetch()} />}
       {query.isPending && <Loading />}
       {query.data && messages.length === 0 && !query.hasNextPage && (
-        <None id={id} isKept={isNarrow && held.document["keep"] != null} />
+        <None id={id} isKept={isNarrow && loaded.document["keep"] != null} />
       )}
       {messages.length > 0 && <Rows id={id} rows={messages} status={status} onOpen={setOpened} />}
       {query.hasNextPage && (

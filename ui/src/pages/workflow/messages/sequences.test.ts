@@ -20,18 +20,18 @@ const status: Status = {
   sinks: [sink("a", 5), sink("b", 3)],
 };
 
-test("a message waits for the sinks whose cursor has not passed it", () => {
+test("a message is waiting for the sinks whose cursors have not passed it", () => {
   expect(waitsFor(message(2), status)).toEqual([]);
   expect(waitsFor(message(3), status)).toEqual(["b"]);
   expect(waitsFor(message(5), status)).toEqual(["a", "b"]);
 });
 
-test("numbers of another run say nothing of the sinks of this one", () => {
+test("sequence numbers from another run are not compared with current cursors", () => {
   expect(waitsFor(message(2, { epoch: 6 }), status)).toBeUndefined();
   expect(waitsFor(message(2, { node: "n2" }), status)).toBeUndefined();
 });
 
-test("what is sent again is of the node that runs the workflow", () => {
+test("resends only messages on the node that runs the workflow", () => {
   expect(listed([message(9), message(4), message(70, { node: "n2" })], "n1")).toEqual({ from: 4, until: 10 });
   expect(listed([message(9)], "n3")).toBeUndefined();
 });

@@ -11,8 +11,8 @@ const row = (seq: number): Row => ({
 const rows = (from: number, count: number) => Array.from({ length: count }, (_, at) => row(from + at));
 const numbers = (all: readonly Row[]) => all.map((each) => each.seq);
 
-describe("a tap that somebody reads", () => {
-  test("rows hold still while they are read, and what came meanwhile is there afterwards", () => {
+describe("live tap", () => {
+  test("buffers rows while paused and shows them on resume", () => {
     const still = held(arrived(EMPTY, rows(1, 2), 0), true);
     const meanwhile = arrived(still, rows(3, 2), 0);
     expect(numbers(meanwhile.rows)).toEqual([2, 1]);
@@ -20,7 +20,7 @@ describe("a tap that somebody reads", () => {
     expect(numbers(held(meanwhile, false).rows)).toEqual([4, 3, 2, 1]);
   });
 
-  test("200 rows are kept at most, the newest of them, also while they wait (D15)", () => {
+  test("keeps only the newest 200 rows, even while paused (D15)", () => {
     const full = arrived(EMPTY, rows(1, 500), 0);
     expect([full.rows.length, full.rows[0]?.seq]).toEqual([ROWS_MAX, 500]);
     const waiting = arrived(held(full, true), rows(501, 500), 0);
@@ -29,7 +29,7 @@ describe("a tap that somebody reads", () => {
   });
 });
 
-test("how many are shown of how many is told a second, and nothing of what is long ago", () => {
+test("reports shown and total rates per second, ignoring old counts", () => {
   const count = (seen: number, shown: number) => ({ seen, shown, dropped: seen - shown });
   const one = counted(EMPTY, count(0, 0), 1000);
   expect(rates(one, 1000)).toBeUndefined();

@@ -70,12 +70,12 @@ const known = (more: Partial<DeliveryEvidence>) =>
   deliveries({ status, seq: 7, trace, graph, letters: [], ...more });
 const kinds = (more: Partial<DeliveryEvidence>) => known(more).map((each) => each.kind);
 
-test("each sink is told by its own position, never by that of another one (D1)", () => {
+test("each sink's status comes from its own cursor (D1)", () => {
   expect(kinds({})).toEqual(["delivered", "waits", "filtered"]);
   expect(known({})[1]).toEqual({ sink: "http", kind: "waits", before: 2 });
 });
 
-test("a position that has passed a message that was let go of is no delivery, and the node that did it is named", () => {
+test("a cursor past a filtered message is not a delivery, and the filter is named", () => {
   expect(known({})[2]).toEqual({
     sink: "archive",
     kind: "filtered",
@@ -91,7 +91,7 @@ test("a position that has passed a message that was let go of is no delivery, an
   expect(file).toMatchObject({ kind: "filtered", by: { node: "real", branch: undefined } });
 });
 
-test("a message ends at a condition too, where nothing follows its branch", () => {
+test("a message ends at a condition whose branch is not connected", () => {
   const missing = { ...graph, edges: graph.edges.filter((each) => each.target_id !== "to-http") };
   const ended = { ...large, outputs: [{ branch: "true", message }] };
   const way = { ...trace, steps: [step("in", "source"), ended], sinks: ["file"] };
@@ -99,21 +99,21 @@ test("a message ends at a condition too, where nothing follows its branch", () =
   expect(known({ graph: missing, trace: way })[2]).toEqual({ sink: "archive", kind: "filtered", by });
 });
 
-test("a position that has passed a dead letter is no delivery (I3)", () => {
+test("a cursor past a dead letter is not a delivery (I3)", () => {
   expect(kinds({ letters: [letter] })).toEqual(["dead", "waits", "filtered"]);
   // A failing step creates a dead letter. Until that exists, the outcome is unknown.
   const failed = { ...trace, steps: [step("large", "condition", { outcome: "failed" })], sinks: [] };
   expect(kinds({ trace: failed })).toEqual(["unknown", "waits", "unknown"]);
 });
 
-test("what is not known is not claimed", () => {
+test("an unknown status is not guessed", () => {
   expect(kinds({ seq: undefined })).toEqual(["unknown", "unknown", "filtered"]);
   expect(kinds({ letters: undefined })).toEqual(["unknown", "waits", "filtered"]);
   expect(kinds({ trace: undefined })).toEqual(["unknown", "waits", "unknown"]);
   expect(kinds({ status: undefined })).toEqual([]);
 });
 
-test("a message has one end: delivered, filtered, dead or waiting, and how many sinks have it", () => {
+test("a message has one overall outcome and a count of delivered sinks", () => {
   const done = { ...status, sinks: status.sinks.map((each) => ({ ...each, next: 9 })) };
   const by = ["large"];
   expect(overallOutcome(known({}))).toEqual({ kind: "waits", delivered: 1, meant: 2, by });

@@ -15,7 +15,7 @@ const letter: DeadLetter = {
   state: "open",
 };
 
-test("a dead letter's payload is followed as the text that it was (D13)", () => {
+test("a dead letter's payload is traced unchanged (D13)", () => {
   const payload = '{"b": 9007199254740993, "a": 1E400}';
   const message = {
     id: "m1",
@@ -29,6 +29,6 @@ test("a dead letter's payload is followed as the text that it was (D13)", () => 
   expect(view && sampleOf({ ...view, at_ms: 5, truncated: 1 })).toEqual(view);
 });
 
-test("a letter without a message has nothing to follow", () => {
+test("a dead letter without a message cannot be traced", () => {
   expect(viewOf(letter)).toBeUndefined();
 });

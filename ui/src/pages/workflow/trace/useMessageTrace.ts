@@ -24,12 +24,12 @@ export interface TracedMessage {
 
 /** Traces a message through the live version to each sink. */
 export function useMessageTrace(id: string, { message, entered, place }: TracedMessage) {
-  const may = useCan()("traceMessage");
+  const can = useCan()("traceMessage");
   const status = useLive((live) => live.metricsByWorkflow[id]?.status);
   const version = status?.version ?? undefined;
   const { data: document } = useQuery({
     ...versionQuery(id, version ?? 0),
-    enabled: version !== undefined && may,
+    enabled: version !== undefined && can,
   });
   const graph = useMemo(() => {
     const running = document === undefined ? undefined : parseExact(document);

@@ -26,11 +26,11 @@ function useDatabase(workflow: string): string | undefined {
 /** The unmet database prerequisites, shown before starting a workflow. */
 export function Readiness({ workflow }: { workflow: string }) {
   const source = useDatabase(workflow);
-  const may = useCan()("testSavedSource");
+  const can = useCan()("testSavedSource");
   const { data, isFetching } = useQuery({
     queryKey: ["sources", "ready", source],
     queryFn: () => testSaved("sources", source ?? ""),
-    enabled: may && source !== undefined,
+    enabled: can && source !== undefined,
     retry: false,
     staleTime: 0,
   });

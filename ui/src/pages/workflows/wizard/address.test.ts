@@ -7,7 +7,7 @@ const read = (typed: string) => {
   return said && (JSON.parse(printExact(said)) as unknown);
 };
 
-test("a whole address is taken apart, and the name of a host stays one", () => {
+test("parses a full URL and leaves a host name unchanged", () => {
   expect(read(" postgres://ann:a%40b@db.example.com:6432/shop?sslmode=require ")).toEqual({
     host: "db.example.com",
     port: 6432,

@@ -2,7 +2,7 @@ import type { Json, JsonObject } from "../../../format/exact";
 import { workflowText } from "../../../text/workflows";
 import { bundle, type Named } from "../catalog";
 
-const words = workflowText.template;
+const strings = workflowText.template;
 
 /** The options for a template's source or sink. */
 export interface ConnectorOptions {
@@ -42,12 +42,12 @@ const WHOLE = { format: "json" };
 const fileOf = (id: string) => ({ filename: `data/${id}.ndjson` });
 
 function copy(
-  key: keyof typeof words.copies,
+  key: keyof typeof strings.copies,
   name: string,
   source: ConnectorOptions,
   sink: ConnectorOptions,
 ): WizardTemplate {
-  return { key, ...words.copies[key], name, source, sink };
+  return { key, ...strings.copies[key], name, source, sink };
 }
 
 export const WIZARD_TEMPLATES: readonly WizardTemplate[] = [
