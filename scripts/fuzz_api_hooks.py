@@ -1,6 +1,6 @@
-"""Helps schemathesis, which knows no node, to names that exist, and to the present version of what it changes.
+"""Schemathesis hooks that substitute existing object names and current ETags into generated requests.
 
-Only requests that fit the document are helped: what is wrong on purpose stays wrong.
+Only schema-valid requests are adjusted; deliberately invalid ones are left as they are.
 """
 
 import os

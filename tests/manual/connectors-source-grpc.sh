@@ -1,5 +1,5 @@
-KEY='a key of somebody'
-# There is no package of it: the call is held against the service's own description.
+KEY='an example key'
+# grpcurl is not packaged, so check the call against the service's .proto file instead.
 grpcurl() {
     local call="${*: -1}"
     grep -q "service $(sed 's|.*\.\(.*\)/.*|\1|' <<<"$call")" -r "$ROOT/proto"

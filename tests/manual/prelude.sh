@@ -1,6 +1,6 @@
-# Runs the commands of a page of the manual as they are printed. What would never end runs in the background, what takes
-# long or changes the machine is tried as far as that goes. All of it happens in namespaces of its own: the ports that
-# the manual names are free there, and processes end with the page.
+# Helpers for running a manual page's commands as printed. Servers run in the background, and commands that are slow or
+# would modify the host are stubbed. Each page runs in its own namespaces, so the ports that the manual uses are free
+# and all processes exit with the page.
 set -euo pipefail
 shopt -s expand_aliases
 ip link set lo up
@@ -17,7 +17,7 @@ until_true() {
 
 ready() { curl -sf --max-time 5 "localhost:${HERMOD_PORT:-8080}/readyz" || [[ -z "$(jobs -pr)" ]]; }
 
-# Starts a node in the background and waits until it is ready, or through with its work.
+# Starts a node in the background and waits until it is ready or has exited.
 node() {
     "$@" </dev/null >>node.out 2>>node.log &
     echo $! >node.pid
@@ -32,7 +32,7 @@ works() { curl -s --max-time 5 localhost:8080/metrics | grep -q '^hermod_worker_
 
 end_node() {
     [[ -e node.pid ]] || return 0
-    # `make run` has the node as its child.
+    # With `make run`, the node is a child of the recorded process.
     pkill -TERM -P "$(<node.pid)" || kill "$(<node.pid)" 2>/dev/null || true
     wait "$(<node.pid)" || true
     rm node.pid
@@ -45,7 +45,7 @@ hermod() {
         node "$PROGRAM" "$@"
         ;;
     --build-ui) "$PROGRAM" --help | grep -q -- --build-ui ;;
-    # It asks for the password; without a terminal it reads a line.
+    # `login` prompts for the password; without a terminal it reads a line from standard input.
     login) "$PROGRAM" "$@" <<<"$PASSWORD" ;;
     *) "$PROGRAM" "$@" ;;
     esac
@@ -54,7 +54,7 @@ hermod() {
 make() {
     case "${1:-}" in
     run) CARGO=true PROFILE=dev node env make run ;;
-    # The others take minutes or are what runs this: they are looked at, not run.
+    # The other targets take minutes or would run this test recursively, so they only get a dry run.
     *) command make -n "$@" >/dev/null ;;
     esac
 }
@@ -67,10 +67,10 @@ cargo() {
     esac
 }
 
-# An editor that changes something.
+# Stands in for an editor by making one change.
 vi() { sed -i 's/"max_retries": *[0-9]*/"max_retries": 7/' "$1"; }
 
-# The first administrator of the running node.
+# Creates the running node's first administrator.
 administrator() {
     printf '%s\n' "$PASSWORD" >.password
     "$PROGRAM" setup --data-dir "${1:-data}" --password-file .password >/dev/null
@@ -78,10 +78,10 @@ administrator() {
 
 PASSWORD='a long password'
 
-# Gives a name in capitals, or an address that is an example, a value.
+# Substitutes a value for an upper-case placeholder or an example address.
 name() { printf 's|%s|%s|g\n' "$1" "$2" >>.names; }
 
-# Runs a workflow whose mapping refuses what is no JSON: what is posted to `refusing` as text becomes a dead letter.
+# Runs a workflow whose mapping rejects non-JSON payloads, so plain text posted to `refusing` becomes a dead letter.
 refusing() {
     cat >refusing.yaml <<'YAML'
 workflow:

@@ -1,10 +1,10 @@
 before_2() { until_true works; }
-# The document that the page shows.
+# Extracts the workflow file shown on the page.
 before_4() { awk '/^```/ { shown = /yaml/; next } shown' "$ROOT/docs/start.md" >my.yaml; }
 before_6() {
-    # A large order is where the page says; the one of the page may have come before the new version ran.
+    # Check that large orders are routed as described. The page's own order may have arrived before the new version started.
     until_true sh -c "curl -s localhost:8080/api/webhooks/orders -d '{\"total\":1300}'; grep 1300 data/large.ndjson"
-    # A mapping refuses what is no JSON: the message becomes a dead letter.
+    # A mapping rejects a non-JSON payload, which creates the dead letter that the page needs.
     end_node
     rm -rf data
     refusing

@@ -7,8 +7,8 @@ import java.util.concurrent.Executors;
 import java.util.concurrent.atomic.AtomicLong;
 
 /**
- * Captures so many changes with the properties of a file, throws them away, and prints how many seconds that took from the
- * first of them on: its start does not count.
+ * Captures and discards a given number of changes, configured by a properties file, and prints the elapsed seconds.
+ * Timing starts at the first change, so startup is excluded.
  */
 public final class Peer {
     public static void main(String[] arguments) throws Exception {
@@ -38,7 +38,7 @@ public final class Peer {
         double seconds = (System.nanoTime() - started.get()) / 1e9;
         System.out.println(seconds);
         System.out.flush();
-        // It writes its offsets down. With rows left over it may not come to an end.
+        // Closing flushes the offsets. It can hang if unread rows remain, hence the timeout.
         var closing = new Thread(() -> {
             try {
                 engine.close();

@@ -1,4 +1,4 @@
--- What a Hermod node remembers of its work, format 1. Read it as you like; write it never. It may be removed while the node is stopped.
+-- A Hermod node's metrics and event history, format 1. Treat it as read-only. The file can be deleted while the node is stopped.
 
 CREATE TABLE subjects (
     id INTEGER PRIMARY KEY,
@@ -9,7 +9,7 @@ CREATE TABLE subjects (
     UNIQUE (workflow, source, sink)
 ) STRICT;
 
--- By time: what is written together lies together, and so does what is let go.
+-- Clustered by time, so that rows that are written or expired together are stored together.
 CREATE TABLE figures (
     grain INTEGER NOT NULL,        -- 0: ten seconds, 1: a minute, 2: ten minutes, 3: an hour
     at INTEGER NOT NULL,           -- when the step began, in seconds since 1970

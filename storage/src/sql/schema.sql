@@ -1,5 +1,5 @@
--- The tables of a Hermod store, format 1. Times are milliseconds since 1970, and texts are bytes in UTF-8, for any text can be an id.
--- Read them as you like; write them never.
+-- Hermod metadata store, format 1. Times are Unix milliseconds. Strings are stored as UTF-8 bytes, because an ID can be any string.
+-- Treat these tables as read-only.
 
 CREATE TABLE IF NOT EXISTS hermod_objects (
     kind {key} NOT NULL,
@@ -30,7 +30,7 @@ CREATE TABLE IF NOT EXISTS hermod_journal (
     document {long} NOT NULL
 ) {table};
 
--- The newest changes, for nodes that share the store to learn what others did.
+-- Recent changes, which nodes that share the store poll to see each other's writes.
 CREATE TABLE IF NOT EXISTS hermod_changes (
     sequence BIGINT NOT NULL PRIMARY KEY,
     revision BIGINT NOT NULL,
@@ -38,14 +38,14 @@ CREATE TABLE IF NOT EXISTS hermod_changes (
     name {key} NOT NULL            -- id of the object, or name of the lease
 ) {table};
 
--- The last transaction of each process: whoever lost the answer to a commit finds here whether it was made.
+-- Each process's last transaction. A process that lost a commit response checks here whether the commit succeeded.
 CREATE TABLE IF NOT EXISTS hermod_writers (
     writer BIGINT NOT NULL PRIMARY KEY,
     written BIGINT NOT NULL,       -- number of its last transaction
     at_ms BIGINT NOT NULL
 ) {table};
 
--- One row. Whoever writes holds it.
+-- A single row, which every writer locks.
 CREATE TABLE IF NOT EXISTS hermod_meta (
     only_row SMALLINT NOT NULL PRIMARY KEY,
     format BIGINT NOT NULL,

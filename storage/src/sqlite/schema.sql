@@ -1,4 +1,4 @@
--- The tables of a Hermod store, format 1. Times are milliseconds since 1970. Read them as you like; write them never.
+-- Hermod metadata store, format 1. Times are Unix milliseconds. Treat these tables as read-only.
 
 CREATE TABLE meta (
     only INTEGER PRIMARY KEY CHECK (only = 1),
@@ -41,7 +41,7 @@ CREATE TABLE journal (
     document ANY NOT NULL
 ) STRICT;
 
--- The newest changes, for processes that share the store to learn what others did.
+-- Recent changes, which processes that share the store poll to see each other's writes.
 CREATE TABLE changes (
     sequence INTEGER PRIMARY KEY,
     revision INTEGER NOT NULL,

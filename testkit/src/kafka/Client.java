@@ -31,8 +31,8 @@ import org.apache.kafka.common.serialization.ByteArrayDeserializer;
 import org.apache.kafka.common.serialization.ByteArraySerializer;
 
 /**
- * Kafka's own client in the hands of tests: commands come as lines of fields parted by tabs, bytes are hexadecimal, and
- * {@code ~} is null. An answer is {@code ok} with a count of lines and these lines, or {@code error} with a message.
+ * Exposes the official Kafka client to tests. Each command is a line of tab-separated fields; bytes are hexadecimal, and
+ * {@code ~} is null. A response is {@code ok} with a line count followed by those lines, or {@code error} with a message.
  */
 public class Client {
     static final HexFormat HEX = HexFormat.of();
@@ -113,7 +113,7 @@ public class Client {
         }
     }
 
-    /** A member that is thrown out comes again once it notices; the commit has to be faster. */
+    /** An evicted member rejoins as soon as it notices, so retry until the commit wins the race. */
     static void takeOver(String group, Map<TopicPartition, OffsetAndMetadata> offsets) throws Exception {
         while (true) {
             try {
@@ -128,7 +128,7 @@ public class Client {
         }
     }
 
-    /** Waits until the server knows what its controller has made. */
+    /** Waits until the broker's metadata has the topic, with a leader for every partition. */
     static void await(String topic, int partitions) throws Exception {
         while (true) {
             try {
@@ -145,7 +145,7 @@ public class Client {
         }
     }
 
-    /** produce, topic, count of records, transactional id or nothing, and what becomes of the transaction. */
+    /** Fields: produce, topic, record count, optional transactional ID, and the transaction's outcome. */
     static void produce(String[] fields, List<String> answer) throws Exception {
         List<ProducerRecord<byte[], byte[]>> records = new ArrayList<>();
         for (int left = Integer.parseInt(fields[2]); left > 0; left--) {
@@ -198,8 +198,8 @@ public class Client {
     }
 
     /**
-     * Reads all that is committed, each partition in its order. What a transaction that is being ended holds is waited for: its
-     * end is confirmed before readers see it.
+     * Reads all committed records, in order within each partition. Waits for transactions that are still completing, because
+     * a commit is acknowledged before its records become visible to consumers.
      */
     static void read(String topic, List<String> answer) throws Exception {
         try (KafkaConsumer<byte[], byte[]> consumer = consumer(Map.of())) {
@@ -226,7 +226,7 @@ public class Client {
         return bytes == null ? "~" : HEX.formatHex(bytes);
     }
 
-    /** partition or nothing, offset (ignored), time or nothing, key, value, headers. */
+    /** Fields: optional partition, offset (ignored), optional timestamp, key, value, headers. */
     static ProducerRecord<byte[], byte[]> record(String topic, String[] fields) {
         Integer partition = fields[0].isEmpty() ? null : Integer.valueOf(fields[0]);
         Long time = fields[2].isEmpty() ? null : Long.valueOf(fields[2]);
@@ -247,7 +247,7 @@ public class Client {
                 + field(record.key()) + "\t" + field(record.value()) + "\t" + String.join(",", headers);
     }
 
-    /** Another member of a group, which commits what it has read. */
+    /** An additional consumer group member that commits the offsets it has read. */
     static class Member extends Thread {
         final List<String> read = new ArrayList<>();
         final String group;

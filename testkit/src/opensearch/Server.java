@@ -11,9 +11,9 @@ import org.opensearch.node.Node;
 import org.opensearch.transport.Netty4Plugin;
 
 /**
- * A node of OpenSearch with HTTP, made from its jars; it keeps its data in the current folder. Its settings are the arguments,
- * {@code name=value}. With {@code rehearse=true} it ends once it has taken a document: what it has loaded until then is what
- * Java's archive of classes is made of.
+ * Runs an OpenSearch node with HTTP from its jars, with its data in the current directory. The arguments are settings, as
+ * {@code name=value}. With {@code rehearse=true} it exits after indexing one document, and the classes loaded by then form
+ * the JVM's class data sharing archive.
  */
 public final class Server extends Node {
     private static final String REHEARSE = "rehearse=true";
@@ -53,7 +53,7 @@ public final class Server extends Node {
         String body = "{\"index\":{\"_index\":\"a\",\"_id\":\"1\"}}\n{\"a\":1}\n";
         connection.getOutputStream().write(body.getBytes(StandardCharsets.UTF_8));
         if (connection.getResponseCode() != 200) {
-            throw new IOException("the document was answered with " + connection.getResponseCode());
+            throw new IOException("indexing the document failed with HTTP " + connection.getResponseCode());
         }
     }
 }

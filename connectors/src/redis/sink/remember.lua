@@ -1,16 +1,16 @@
--- Remembers which messages stand in streams, by their ids.
+-- Deduplicates stream entries by message ID.
 --
--- KEYS: for each stream its name, and what the names begin with under which its ids are remembered.
--- ARGV: what is to be done, for how many milliseconds an id is remembered, then for each stream how many ids follow, and these.
---   `find`: nothing is changed.
---   `keep`: comes behind the entries that were just added for these ids, in one transaction with them. Remembers the ids, and
---           removes the entries of those that were remembered already.
--- Returns the places of the ids that were remembered already, counted from 1 over all streams.
+-- KEYS: for each stream, its name and the prefix of its deduplication keys.
+-- ARGV: the action, the ID retention in milliseconds, then for each stream an ID count followed by those IDs.
+--   `find`: read-only.
+--   `keep`: runs right after the entries for these IDs were added, in the same transaction. Records the IDs and deletes
+--           the entries whose IDs were already recorded.
+-- Returns the 1-based indexes, across all streams, of the IDs that were already recorded.
 --
--- Ids are kept in one hash for each period, which is as long as they are remembered: an id may be in that of today and in the one
--- before. Beside it stand how many entries the stream had got, and the time. A stream that has not come that far was made anew,
--- without the entry.
-local SOME = 3500 -- a command takes some 8,000 values from a script
+-- IDs are stored in one hash per retention period, so an ID can be in the current hash or the previous one. Its value is the
+-- stream's total entry count and the time of recording. If the stream's count is now lower, the stream was recreated and no
+-- longer has the entry.
+local SOME = 3500 -- a script can pass about 8,000 arguments to one command
 local NO_MORE = '18446744073709551615-18446744073709551615'
 
 local keeps, ttl = ARGV[1] == 'keep', tonumber(ARGV[2])
@@ -18,7 +18,7 @@ local time = redis.call('TIME')
 local now = time[1] * 1000 + math.floor(time[2] / 1000)
 local period = math.floor(now / ttl)
 
--- Returns how many entries a stream ever got, where the server tells (from 7.0 on), and whether entries can have been added.
+-- Returns the number of entries ever added to a stream (Redis 7.0 and later), and whether adding entries can have succeeded.
 local function look(stream)
   local about = redis.pcall('XINFO', 'STREAM', stream)
   if about.err then
@@ -33,7 +33,7 @@ local function look(stream)
   return got, is_open
 end
 
--- Marks those of the ids from `first` to `last` that are remembered under a name.
+-- Marks the IDs from `first` to `last` that are recorded in the hash `name`.
 local function recall(name, first, last, got, known)
   for from = first, last, SOME do
     local marks = redis.call('HMGET', name, unpack(ARGV, from, math.min(from + SOME - 1, last)))
@@ -71,7 +71,7 @@ for i = 1, #KEYS, 2 do
       for id in pairs(known) do redis.call('XDEL', stream, entries[last - id + 1][1]) end
     end
     local name, mark = KEYS[i + 1] .. ':' .. period, (got or 0) .. ':' .. now
-    -- Each of a name's ids goes with the last one.
+    -- All IDs in a hash expire together with the newest one.
     for id in pairs(names) do
       marks[#marks + 1] = id
       marks[#marks + 1] = mark
